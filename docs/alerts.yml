@@ -322,6 +322,14 @@ groups:
           summary: 'Users fail while the health checks pass.'
           description: 'Gateways count too many failed requests on the active plane of a group.'
           action: 'Run `biplane alarms`; it says what fails, and why nothing moves: docs/guides/partial-outages.md.'
+      - alert: BiplanePublicCertificate
+        expr: max by (cluster, kind) (biplane_alarms{kind="public-certificate"} and on (instance, job) biplane_quorum == 1) > 0
+        for: 0s
+        labels: { severity: page }
+        annotations:
+          summary: 'A certificate for users ends.'
+          description: 'A certificate of a gateway has expired, or does so within three days.'
+          action: 'Run `biplane alarms`; it names the gateway and the file: docs/guides/public-sites.md.'
       - alert: BiplaneRestore
         expr: max by (cluster, kind) (biplane_alarms{kind="restore"} and on (instance, job) biplane_quorum == 1) > 0
         for: 0s

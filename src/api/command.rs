@@ -152,6 +152,9 @@ pub(super) struct ReportBody {
     /// For each group with users, what they have got since the process started.
     #[serde(default)]
     served: BTreeMap<GroupName, biplane_kernel::served::ServedReport>,
+    /// For each held group whose running requests have finished, the ID of the hold.
+    #[serde(default)]
+    drained: BTreeMap<GroupName, u64>,
 }
 
 #[derive(Debug, Deserialize)]
@@ -346,6 +349,7 @@ pub(super) async fn report(
         traffic,
         users,
         served,
+        drained,
     } = body;
     let mut report = GatewayReport {
         gateway,
@@ -356,6 +360,7 @@ pub(super) async fn report(
         traffic,
         users,
         served,
+        drained,
         credential: None,
     };
     let view = local_view(&state)?;

@@ -38,6 +38,7 @@ pub(super) fn limit_report(principal: &Principal, report: &mut GatewayReport) {
         traffic,
         users,
         served,
+        drained,
         credential,
         gateway: _,
         incarnation: _,
@@ -45,6 +46,7 @@ pub(super) fn limit_report(principal: &Principal, report: &mut GatewayReport) {
     } = report;
     groups.retain(|group, _| principal.reaches(group));
     lost.retain(|group, _| principal.reaches(group));
+    drained.retain(|group, _| principal.reaches(group));
     served.retain(|group, _| principal.reaches(group));
     traffic.retain(|group, _| principal.reaches(group));
     users.retain(|group, _| principal.reaches(group));

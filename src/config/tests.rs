@@ -9,6 +9,7 @@ mod devices;
 mod freezes;
 mod hooks;
 mod mistakes;
+mod public;
 mod records;
 mod rules;
 mod rulesets;

@@ -79,6 +79,9 @@ impl Destination {
 impl Addresses {
     /// Returns the destination of a plane. Fails if it has none.
     pub(super) fn of(&self, wanted: &Wanted, plane: &PlaneName) -> Result<Destination, Failure> {
+        if self.leads_to_gateways(wanted) {
+            return Ok(Destination::Ips(wanted.gateways.iter().copied().collect()));
+        }
         let upstream = wanted.upstream.get(plane).filter(|_| self.planes.is_empty());
         let of_upstream = || Some(Destination::Ips([upstream?.ip()?].into()));
         let found = self.planes.get(plane).cloned().or_else(of_upstream);
@@ -95,6 +98,11 @@ impl Addresses {
                 }
             })
         })
+    }
+
+    /// Returns whether this is a DNS name that leads to all working gateways, whichever plane is active.
+    pub(super) fn leads_to_gateways(&self, wanted: &Wanted) -> bool {
+        !self.name.is_empty() && self.planes.is_empty() && !wanted.gateways.is_empty()
     }
 
     /// Checks that every plane of the route has a destination.
@@ -182,6 +190,17 @@ mod tests {
         assert!(addresses.check(&wanted).unwrap_err().to_string().contains("host name lb.example"));
         addresses.planes.insert(wanted.plane.clone(), Destination::Ips(BTreeSet::new()));
         assert!(addresses.of(&wanted, &wanted.plane).is_err());
+    }
+
+    #[test]
+    fn name_without_addresses_leads_to_the_working_gateways() {
+        let gateways = [1, 2].map(|last| IpAddr::from([203, 0, 113, last]));
+        let both = Wanted { gateways: gateways.into(), ..wanted(1, "east", 0) };
+        let name = Addresses { name: "shop.example".to_owned(), ..Addresses::default() };
+        assert_eq!(name.of(&both, &both.plane), Ok(Destination::Ips(gateways.into())));
+        assert_ne!(Addresses::default().of(&both, &both.plane), name.of(&both, &both.plane));
+        // The stamp keeps a driver that has missed a withdrawal from undoing it.
+        assert_ne!(both.config(), Wanted { gateways: vec![gateways[0]], ..both.clone() }.config());
     }
 
     #[test]

@@ -69,6 +69,7 @@ pub(crate) mod tests {
                 .map(|(it, at)| (name(it), Endpoint::try_from(at.to_owned()).unwrap()))
                 .into(),
             exclusive: false,
+            gateways: Vec::new(),
         }
     }
 }

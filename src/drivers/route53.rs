@@ -86,10 +86,11 @@ impl Route53 {
     /// plane without traffic gets none, because Route 53 serves even a record set of weight 0 if no
     /// other set has its type.
     fn record_sets(&self, wanted: &Wanted) -> Result<BTreeSet<RecordSet>, Failure> {
-        let serving: Vec<_> = match self.records.is_mixed() {
-            true => vec![(&wanted.plane, 100)],
-            false => wanted.serving().collect(),
-        };
+        let serving: Vec<_> =
+            match self.records.is_mixed() || self.records.leads_to_gateways(wanted) {
+                true => vec![(&wanted.plane, 100)],
+                false => wanted.serving().collect(),
+            };
         let mut sets = BTreeSet::new();
         for (plane, weight) in &serving {
             let destination = self.records.of(wanted, plane)?;

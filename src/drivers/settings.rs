@@ -312,7 +312,10 @@ impl Kind {
     fn same_address_from(&self, wanted: &Wanted, other: &PlaneName) -> Option<&'static str> {
         const UPSTREAM: &str = "`upstream` of the route";
         if let Some(records) = self.addresses() {
-            let own = records.of(wanted, &wanted.plane).ok()?;
+            let own = records
+                .of(wanted, &wanted.plane)
+                .ok()
+                .filter(|_| !records.leads_to_gateways(wanted))?;
             let key = match own {
                 Destination::Alias(_) => "`aliases` in driver.toml",
                 _ => "`addresses` in driver.toml, or `upstream` of the route",

@@ -6,9 +6,9 @@ pub use biplane_config::{
 };
 pub use biplane_runtime::config::{
     AgentDatabase, AgentSettings, BackupSettings, ClientSettings, Credential, DriverSettings,
-    GatewaySettings, Hooks, KillHooksBy, LocalNotify, LogSettings, NodeSettings, ObserverSettings,
-    PullSettings, SecondarySettings, parse_agent, parse_client, parse_driver, parse_gateway,
-    parse_node, parse_observer,
+    GatewayFile, GatewaySettings, Hooks, KillHooksBy, LocalNotify, LogSettings, NodeSettings,
+    ObserverSettings, PullSettings, SecondarySettings, parse_agent, parse_client, parse_driver,
+    parse_gateway, parse_gateway_file, parse_node, parse_observer,
 };
 
 pub mod cluster {

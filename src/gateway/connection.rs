@@ -15,6 +15,7 @@ use tokio::time::{Instant, sleep};
 use super::access_log::Millis;
 use super::client::{self, Accepted, Client};
 use super::destination::Destination;
+use super::hold::Running;
 use super::in_flight::{Priority, Slot};
 use super::link::{self, Link, LinkError, Permission};
 use super::relay::{Passing, Relay, Stopped};
@@ -35,6 +36,8 @@ struct Opened {
     /// first responds.
     counter: Option<Box<TcpVisit>>,
     _slot: Slot,
+    /// Dropped after a moment: a connection that lasts is a pool's, and has no end to wait for.
+    running: Option<Running>,
 }
 
 /// How the copying ended.
@@ -129,6 +132,10 @@ async fn open(
     client: &Client,
     priority: Priority,
 ) -> Option<Opened> {
+    let Some(running) = route.hold.pass().await else {
+        shared.count_failed(route);
+        return None;
+    };
     'anew: while let Some(entry) = link::current(route).await {
         let (first, other) = link::planes(route, &entry, client.address(), None);
         let mut visit = TcpVisit::new(shared, &route.name, &entry, first, client.address());
@@ -148,7 +155,13 @@ async fn open(
                     Ok(link) => {
                         to.succeeded();
                         visit.connected(plane_index(&entry, plane), link.began);
-                        return Some(Opened { link, to, counter: Some(visit), _slot: slot });
+                        return Some(Opened {
+                            link,
+                            to,
+                            counter: Some(visit),
+                            _slot: slot,
+                            running: Some(running),
+                        });
                     }
                     Err(LinkError::Moved) => {
                         visit.discard();
@@ -176,7 +189,7 @@ async fn copy(
     client: &mut TcpStream,
     opened: &mut Opened,
 ) -> End {
-    let Opened { link: Link { stream, right, .. }, to, counter, .. } = opened;
+    let Opened { link: Link { stream, right, .. }, to, counter, running, .. } = opened;
     let right = &*right;
     let allows = || right.allows(&shared.clock);
     let passing = match right {
@@ -197,6 +210,7 @@ async fn copy(
         // Most connections end soon, so only those that last pay for setting up keep-alive.
         if young.as_mut().as_pin_mut().is_some_and(|young| young.poll(context).is_ready()) {
             young.set(None);
+            *running = None;
             upstream::keep_alive(stream);
         }
         if Pin::new(&mut revoked).poll(context).is_ready() {
@@ -205,6 +219,7 @@ async fn copy(
         if was_suspect != suspect.load(Ordering::Relaxed) {
             was_suspect = !was_suspect;
             young.set(None);
+            *running = None;
             upstream::set_suspect(stream, was_suspect);
         }
         let asked = there.poll(context, (client, stream), &mut |_| {

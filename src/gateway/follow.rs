@@ -171,6 +171,8 @@ mod tests {
             isolation: None,
             proxy_protocol: None,
             former_groups: Vec::new(),
+            hold: None,
+            gateways: Vec::new(),
         };
         RouteTable {
             revision: 1,
@@ -277,6 +279,8 @@ mod tests {
                 isolation: None,
                 proxy_protocol: None,
                 former_groups: Vec::new(),
+                hold: None,
+                gateways: Vec::new(),
             };
             (ServiceName::new(&format!("r{number}")).expect("a good name"), entry)
         };

@@ -25,6 +25,7 @@ mod fault;
 mod follow;
 mod gate;
 mod hints;
+mod hold;
 mod http;
 mod in_flight;
 mod lane;
@@ -62,7 +63,7 @@ pub use http::{
 };
 pub use in_flight::{InFlight, LimitSettings, Priority};
 pub use running::Gateway;
-pub use settings::{GatewayError, GatewaySettings, Listen};
+pub use settings::{Challenges, GatewayError, GatewaySettings, Listen, ListenerOptions};
 pub use shared::RoutesFrom;
 pub use sockets::Sockets;
 pub use stored::{StoredFault, StoredRoutes};

@@ -28,6 +28,12 @@ pub const KEEP_ALIVE: Duration = Duration::from_secs(30);
 /// Age at which a connection to a plane gets its keepalive settings. Short connections save those
 /// system calls.
 pub const KEEP_ALIVE_FROM: Duration = Duration::from_secs(1);
+/// The most requests and connections of one route that wait for a planned move. Further ones are refused.
+pub(crate) const HELD: usize = 4096;
+/// After a hold, the waiting requests go on this many times as fast as they arrived.
+pub(crate) const RELEASE_PACE: u32 = 2;
+/// Interval at which a hold checks whether requests still run.
+pub(crate) const DRAIN_POLL: Duration = Duration::from_millis(5);
 /// Interval between unanswered keepalive probes.
 pub const KEEP_ALIVE_EVERY: Duration = Duration::from_secs(10);
 /// Number of consecutive unanswered keepalive probes after which a peer counts as dead.

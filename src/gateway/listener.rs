@@ -16,7 +16,7 @@ use super::http::{self, HttpFrontend, ListenerFiles, PlaneProtocol};
 use super::limits;
 use super::path_check::Dialing;
 use super::route::{CarriedRoute, Refusal};
-use super::settings::{GatewayError, Listen};
+use super::settings::{GatewayError, GatewaySettings, Listen};
 use super::shared::GatewayState;
 use super::sockets::{Bind, Sockets, bind, share};
 use super::upstream::{abort, set_socket_options};
@@ -36,8 +36,12 @@ struct OpenListener {
 pub(super) struct Listeners(Mutex<Vec<OpenListener>>);
 
 impl Listeners {
-    /// Binds the `wanted` listeners, reusing matching sockets from `given`.
-    pub(super) fn open(wanted: &[Listen], given: &mut Sockets) -> Result<Self, GatewayError> {
+    /// Binds the listeners, reusing matching sockets from `given`.
+    pub(super) fn open(
+        settings: &GatewaySettings,
+        given: &mut Sockets,
+    ) -> Result<Self, GatewayError> {
+        let wanted = &settings.listeners;
         let mut doors = Vec::new();
         // Match all sockets by address first, so that a match by name cannot take another
         // listener's socket.
@@ -52,15 +56,17 @@ impl Listeners {
                     None => refused(listen, error),
                 })?,
             };
-            doors.push(OpenListener::new(listen, ListenerFiles::read(listen)?, Arc::new(socket)));
+            doors.push(OpenListener::new(listen, settings.read_files(listen)?, Arc::new(socket)));
         }
         Ok(Self(Mutex::new(doors)))
     }
 
-    /// Replaces the listeners with `wanted`. On error nothing changes. A removed listener still
+    /// Replaces the listeners. On error nothing changes. A removed listener still
     /// serves the connections in its accept queue.
-    pub(super) fn change(&self, wanted: &[Listen]) -> Result<(), GatewayError> {
-        let files = wanted.iter().map(ListenerFiles::read).collect::<Result<Vec<_>, _>>()?;
+    pub(super) fn change(&self, settings: &GatewaySettings) -> Result<(), GatewayError> {
+        let wanted = &settings.listeners;
+        let files =
+            wanted.iter().map(|it| settings.read_files(it)).collect::<Result<Vec<_>, _>>()?;
         let mut doors = self.0.lock().unwrap_or_else(PoisonError::into_inner);
         let mut kept: Vec<Option<usize>> = Vec::new();
         for (listen, files) in wanted.iter().zip(&files) {

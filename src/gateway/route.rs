@@ -9,6 +9,7 @@ use tokio::sync::watch;
 use tokio::time::Instant;
 
 use super::fault::FaultTimer;
+use super::hold::Hold;
 use super::in_flight::Limit;
 use super::lane::Lane;
 use super::limits;
@@ -21,6 +22,7 @@ pub(super) struct CarriedRoute {
     /// The current entry, or `None` before the first route table.
     pub(super) entry: watch::Sender<Option<Arc<RouteEntry>>>,
     pub(super) fault: FaultTimer,
+    pub(super) hold: Hold,
     pub(super) limit: ArcSwapOption<Limit>,
     lanes: Mutex<BTreeMap<PlaneName, Arc<Lane>>>,
     silent: Mutex<Option<SkippedPlane>>,
@@ -65,8 +67,8 @@ impl Refusal {
 impl CarriedRoute {
     pub(super) fn new(name: ServiceName) -> Self {
         let entry = watch::Sender::new(None);
-        let (fault, limit, lanes, silent, throttles) = Default::default();
-        let route = Self { name, entry, fault, limit, lanes, silent, throttles };
+        let (fault, hold, limit, lanes, silent, throttles) = Default::default();
+        let route = Self { name, entry, fault, hold, limit, lanes, silent, throttles };
         // Initialise the counters, so that a rate includes the first refusal.
         Refusal::ALL.into_iter().for_each(|why| route.count_refused(why, 0));
         route

@@ -87,7 +87,7 @@ impl Gateway {
         metrics: impl Fn() -> String + Send + Sync + 'static,
         clock: impl Fn() -> Moment + Send + Sync + 'static,
     ) -> Result<Self, GatewayError> {
-        let doors = Listeners::open(&settings.listeners, given)?;
+        let doors = Listeners::open(&settings, given)?;
         let admin = settings.admin.map(|address| open_admin(address, given)).transpose()?;
         let stop = CancellationToken::new();
         let shared = Arc::new(GatewayState {
@@ -154,7 +154,7 @@ impl Gateway {
         } else {
             open_access_log(&settings)?
         };
-        self.doors.change(&settings.listeners)?;
+        self.doors.change(&settings)?;
         self.shared.access_log.store(access_log);
         self.shared.listen_for(&settings);
         let name = before.name.clone();
@@ -301,6 +301,7 @@ impl Gateway {
             users: BTreeMap::new(),
             served: BTreeMap::new(),
             credential: None,
+            drained: self.shared.drained(),
         };
         self.shared.records.add_to(&mut report, at_change);
         report
@@ -389,7 +390,8 @@ impl Gateway {
         self.close_listeners().await;
     }
 
-    async fn close_listeners(&self) {
+    /// Stops accepting connections, and keeps the admin port.
+    pub async fn close_listeners(&self) {
         self.shared.closing.cancel();
         // Close the sockets, so that clients do not wait in a queue that is never served.
         self.doors.close();
@@ -468,7 +470,14 @@ async fn follow(shared: Arc<GatewayState>, mut table: watch::Receiver<Arc<RouteT
             let share = entry.share;
             let only_health = route.entry.borrow().as_deref().is_some_and(|known| {
                 let (down, excluded) = (known.down.clone(), known.excluded.clone());
-                *known == RouteEntry { down, excluded, ..RouteEntry::clone(&entry) }
+                *known
+                    == RouteEntry {
+                        down,
+                        excluded,
+                        hold: known.hold,
+                        gateways: known.gateways.clone(),
+                        ..RouteEntry::clone(&entry)
+                    }
             });
             if !only_health {
                 tracing::info!(route = %name, %plane, %epoch, share, "follows");
@@ -477,7 +486,17 @@ async fn follow(shared: Arc<GatewayState>, mut table: watch::Receiver<Arc<RouteT
             shared.records.follow(&entry);
             let servers = entry.upstream.keys().flat_map(|plane| entry.servers(plane));
             servers.for_each(|server| shared.names.prepare(server));
+            let hold = entry.hold;
+            // Released users must find the new route.
             route.follow(entry);
+            if route.hold.follow(hold) {
+                tracing::info!(route = %name, "new users wait for a planned move");
+                let (route, shared) = (Arc::clone(route), Arc::clone(&shared));
+                tokio::spawn(async move {
+                    route.hold.drain().await;
+                    shared.changes.send_modify(|number| *number += 1);
+                });
+            }
         }
         for route in mine.values() {
             if let Some(entry) = &*route.entry.borrow() {

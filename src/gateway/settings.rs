@@ -1,6 +1,6 @@
 //! The gateway's settings and start-up errors.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 use std::io;
 use std::net::{Ipv4Addr, SocketAddr};
 use std::path::PathBuf;
@@ -8,9 +8,10 @@ use std::time::Duration;
 
 use biplane_model::Network;
 use biplane_model::{GatewayName, Incarnation, ProxyProtocol, RouteEntry, ServiceName};
+use biplane_net::acme::AccountKey;
 
 use super::access_log::AccessLogTarget;
-use super::http::HttpMode;
+use super::http::{HttpMode, ListenerFiles};
 use super::in_flight::{InFlight, LimitSettings, Priority};
 use super::limits;
 
@@ -55,6 +56,22 @@ impl Listen {
     }
 }
 
+/// The settings of an `http` listener that are newer than [`HttpMode`], whose fields are released.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub struct ListenerOptions {
+    /// Whether TLS clients are not offered HTTP/2.
+    pub http1_only: bool,
+    /// The files of the certificates that come by ACME, each with its key. They may not exist yet.
+    pub acme_files: Vec<PathBuf>,
+}
+
+/// The ACME challenges that every `http` listener answers.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct Challenges {
+    pub names: BTreeSet<String>,
+    pub account: AccountKey,
+}
+
 /// A gateway's local settings. The upstreams come from the route table.
 #[derive(Clone, Debug)]
 pub struct GatewaySettings {
@@ -63,6 +80,9 @@ pub struct GatewaySettings {
     /// The incarnation of this process.
     pub incarnation: Incarnation,
     pub listeners: Vec<Listen>,
+    /// The options of each listener that has any, by its address.
+    pub options: BTreeMap<SocketAddr, ListenerOptions>,
+    pub challenges: Option<Challenges>,
     /// The limits on requests in flight. No route is in two of them.
     pub limits: Vec<LimitSettings>,
     /// The address that serves `/healthz`, `/readyz`, `/routes` and `/metrics`. `None` disables it.
@@ -84,6 +104,8 @@ impl GatewaySettings {
             name,
             incarnation,
             listeners: Vec::new(),
+            options: BTreeMap::new(),
+            challenges: None,
             limits: Vec::new(),
             admin: Some(SocketAddr::from((Ipv4Addr::LOCALHOST, 7460))),
             connect_timeout: limits::CONNECT,
@@ -91,6 +113,10 @@ impl GatewaySettings {
             drain_timeout: limits::DRAIN,
             access_log: None,
         }
+    }
+
+    pub(crate) fn read_files(&self, listen: &Listen) -> Result<ListenerFiles, GatewayError> {
+        ListenerFiles::read(listen, &self.options.get(&listen.address).cloned().unwrap_or_default())
     }
 
     /// Logs the settings that do not fit a route. `gateway.toml` alone does not show this.

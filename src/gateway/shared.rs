@@ -180,6 +180,18 @@ impl GatewayState {
         connections.fetch_update(Ordering::Relaxed, Ordering::Relaxed, more).is_ok()
     }
 
+    /// Returns the held groups whose requests have finished on all of their routes, each with the ID of its hold.
+    pub(super) fn drained(&self) -> BTreeMap<GroupName, u64> {
+        let mut held = BTreeMap::new();
+        for route in Arc::clone(&self.routes.borrow()).values() {
+            let Some(entry) = route.entry.borrow().clone() else { continue };
+            let drained = route.hold.drained();
+            let all = held.entry(entry.group.clone()).or_insert(drained);
+            *all = drained.min(*all);
+        }
+        held.into_iter().filter_map(|(group, id)| Some((group, id?))).collect()
+    }
+
     /// Records the applied epochs, and returns whether they changed.
     pub(super) fn set_applied_epochs(&self, epochs: BTreeMap<GroupName, Epoch>) -> bool {
         let mut carried = self.carried.lock().unwrap_or_else(PoisonError::into_inner);

@@ -131,10 +131,11 @@ impl StoredRoutes {
     }
 }
 
-/// Removes the routes for which a gateway needs a lease, and resets the revision.
+/// Removes the holds and the routes for which a gateway needs a lease, and resets the revision.
 fn shared(mut table: RouteTable) -> RouteTable {
     table.leases.retain(|_, entry| !entry.binds_gateways());
     table.routes.retain(|_, entry| !entry.exclusive || table.leases.contains_key(&entry.group));
+    table.routes.values_mut().for_each(|entry| entry.hold = None);
     RouteTable { revision: 0, ..table }
 }
 
@@ -168,6 +169,8 @@ mod tests {
             affinity: biplane_model::Affinity::default(),
             proxy_protocol: None,
             former_groups: Vec::new(),
+            hold: None,
+            gateways: Vec::new(),
         };
         let route = |name: &&str| (ServiceName::new(name).expect("a good name"), entry(name));
         RouteTable {

@@ -173,6 +173,8 @@ impl World {
             isolation: None,
             proxy_protocol: None,
             former_groups: Vec::new(),
+            hold: None,
+            gateways: Vec::new(),
         };
         change(&mut entry);
         let counting = RouteEntry {

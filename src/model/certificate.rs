@@ -40,6 +40,12 @@ impl Expiry {
         Self { alarm_from: WallTime(until.0.saturating_sub(notice)), until, authority }
     }
 
+    /// Returns whether the last quarter of the alarm's time has begun, and at most three days are left.
+    pub fn is_urgent(&self, now: WallTime) -> bool {
+        let notice = self.until.0.saturating_sub(self.alarm_from.0);
+        self.until.0.saturating_sub(now.0) <= (notice / 4).min(whole_ms(Duration::from_hours(72)))
+    }
+
     /// Returns whether the alarm has begun.
     pub fn is_due(&self, now: WallTime) -> bool {
         self.alarm_from <= now

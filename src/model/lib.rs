@@ -90,7 +90,9 @@ pub use reason::{Field, Form, Reason, ReasonKind, Reasons, catalogue as reasons}
 pub use request::{BasicAuth, FieldValue, RequestFields};
 pub use round_trip::RoundTrip;
 pub use route::Route;
-pub use route_entry::{CutRound, InjectedFault, Isolation, OnSwitch, ProxyProtocol, RouteEntry};
+pub use route_entry::{
+    CutRound, InjectedFault, Isolation, OnSwitch, ProxyProtocol, RouteEntry, UserHold,
+};
 pub use state::{HealthState, StatePair};
 pub use time::{
     LedgerTime, Moment, Timer, WallTime, lag_in_words, span_words, spoken_span, whole_ms,

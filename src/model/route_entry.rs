@@ -71,6 +71,25 @@ pub struct RouteEntry {
     /// of these names.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub former_groups: Vec<GroupName>,
+    /// Present while gateways make new users wait, for a planned move or the stop of a gateway.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub hold: Option<UserHold>,
+    /// The group's `gateways` that are not withdrawn, in the order of a DNS answer.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub gateways: Vec<IpAddr>,
+}
+
+/// An order to make a route's new connections and requests wait. Its times count from the moment at
+/// which a gateway first sees it, so it also ends without controllers.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schemas", derive(schemars::JsonSchema))]
+pub struct UserHold {
+    /// The index of the log entry that began it.
+    pub id: u64,
+    /// The time until it begins, in milliseconds.
+    pub after_ms: u64,
+    /// Its longest duration, in milliseconds.
+    pub for_ms: u64,
 }
 
 #[expect(clippy::trivially_copy_pass_by_ref, reason = "serde passes a reference")]

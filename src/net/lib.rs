@@ -9,6 +9,7 @@
 )]
 
 pub mod accept;
+pub mod acme;
 #[doc(hidden)]
 pub mod compat;
 pub mod headers;

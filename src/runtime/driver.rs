@@ -221,6 +221,7 @@ async fn report(
                 users: BTreeMap::new(),
                 served: BTreeMap::new(),
                 credential: None,
+                drained: BTreeMap::new(),
             };
             let sent = client.put_json(&path, &report).await;
             if reached || sent.is_ok() {

@@ -86,6 +86,9 @@ fn shop(home: PlaneName) -> Group {
         follows: None,
         team: None,
         shared: Vec::new(),
+        needs: Vec::new(),
+        gateways: BTreeMap::new(),
+        public_name: None,
     }
 }
 
@@ -175,6 +178,7 @@ fn zone() -> ZoneSettings {
         ]
         .into(),
         aliases: BTreeMap::new(),
+        all_gateways: false,
     };
     ZoneSettings {
         origin: "demo.test".to_owned(),

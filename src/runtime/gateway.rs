@@ -6,10 +6,13 @@ pub(crate) mod lease;
 pub mod life;
 pub(crate) mod parts;
 pub(crate) mod relay;
+mod renewal;
 pub(crate) mod stored;
 pub(crate) mod ties;
 mod unleased;
+mod withdrawal;
 
+use std::net::IpAddr;
 use std::sync::{Arc, OnceLock};
 use std::time::Duration;
 
@@ -17,10 +20,12 @@ use biplane_api::client::{ApiClient, ClientTimes, KnownControllers, NewestLog};
 use biplane_gateway::{Gateway, GatewayError, Sockets, Successor};
 use biplane_io::agent::AgentStoreError;
 use biplane_io::packet_filter::{GateError, KernelGate};
+use biplane_io::probe::local_addresses;
 use biplane_kernel::controller::RouteTable;
 use biplane_kernel::lease::LeaseEntry;
 use biplane_model::{GroupName, Incarnation};
 use biplane_net::identity::Current;
+use biplane_net::outbound::Outbound;
 use tokio::sync::{mpsc, watch};
 use tokio::time::timeout;
 use tokio_util::sync::CancellationToken;
@@ -29,6 +34,8 @@ use tokio_util::task::TaskTracker;
 use self::files::FilesInUse;
 pub use self::files::watched_certificates;
 use self::lease::{GatewayLeases, GatewayLocation};
+pub use self::renewal::acme_challenges;
+use self::renewal::{FirstOrder, Renewal};
 use crate::clock::Clock;
 pub use crate::gateway::parts::{GatewayParts, GatewayStartError};
 use std::collections::BTreeSet;
@@ -56,6 +63,11 @@ pub struct RunningGateway {
     files: Current<FilesInUse>,
     /// Why the routes on disk are not current, if they are not.
     unsaved: Current<Option<String>>,
+    /// Why the gateway gets no certificate by ACME, if it does not.
+    not_renewed: Current<Option<String>>,
+    renewal: Option<CancellableTask>,
+    /// The task that reports the followed routes. It ends before the gateway signs off.
+    reporting: Option<CancellableTask>,
     /// Cancels the tasks that run only while the gateway accepts connections, such as reports,
     /// leases and hints (notices to the controllers that connections to a plane fail).
     stop: CancellationToken,
@@ -125,7 +137,7 @@ impl RunningGateway {
         let gateway = Arc::new(gateway);
         gateway.told_by(source);
         let files = Current::new(FilesInUse::read(&parts));
-        let unsaved = Current::new(None);
+        let (unsaved, not_renewed) = (Current::new(None), Current::new(None));
 
         let stop = CancellationToken::new();
         let tasks = TaskTracker::new();
@@ -136,10 +148,15 @@ impl RunningGateway {
         let following =
             CancellableTask::start(follow(watching.watch(), table, Arc::clone(&gateway), relay));
         let telling = relay_names_to_controllers(&reports, &parts, &names);
-        let report = report(Arc::clone(&gateway), Arc::clone(&reports), path);
-        tasks.spawn(stop.clone().run_until_cancelled_owned(report));
+        let reporting =
+            Some(CancellableTask::start(report(Arc::clone(&gateway), Arc::clone(&reports), path)));
         let checks = carrier::run(
-            GatewayCarrier::new(Arc::clone(&gateway), files.clone(), unsaved.clone()),
+            GatewayCarrier::new(
+                Arc::clone(&gateway),
+                files.clone(),
+                unsaved.clone(),
+                not_renewed.clone(),
+            ),
             Arc::clone(&reports),
         );
         tasks.spawn(stop.clone().run_until_cancelled_owned(checks));
@@ -157,6 +174,9 @@ impl RunningGateway {
             parts,
             files,
             unsaved,
+            not_renewed,
+            renewal: None,
+            reporting,
             stop,
             tasks,
             following,
@@ -176,6 +196,26 @@ impl RunningGateway {
         for (address, route) in self.gateway.listening() {
             tracing::info!(%route, %address, "gateway listens");
         }
+    }
+
+    /// Starts or restarts the renewal of certificates. Only one process of a gateway may run it.
+    async fn renew_certificates(&mut self, first: FirstOrder) {
+        if let Some(before) = self.renewal.take() {
+            before.end().await;
+        }
+        let Some((settings, challenges)) =
+            self.parts.acme.clone().zip(self.parts.settings.challenges.clone())
+        else {
+            return self.not_renewed.set(None);
+        };
+        let outbound = Outbound::new(self.gateway.names(), None);
+        let renewal = Renewal {
+            settings,
+            account: challenges.account,
+            outbound,
+            fault: self.not_renewed.clone(),
+        };
+        self.renewal = Some(CancellableTask::start(renewal.run(first)));
     }
 
     /// Starts holding leases and saving routes. Only one process of a gateway may do this.
@@ -274,7 +314,12 @@ impl RunningGateway {
         let other = parts.authority != self.parts.authority;
         let telling = relay_names_to_controllers(&self.clients[0], &parts, &self.names);
         std::mem::replace(&mut self.name_relay, telling).end().await;
+        let orders_differ = (&parts.acme, &parts.settings.challenges)
+            != (&self.parts.acme, &self.parts.settings.challenges);
         self.parts = GatewayParts { kernel_gate, host, data_dir, ..parts };
+        if orders_differ {
+            self.renew_certificates(FirstOrder::AtOnce).await;
+        }
         // The file of stored routes is tied to the cluster's CA. If the CA has changed, restart the
         // task that writes the file.
         if other && let Some(before) = self.stored.take() {
@@ -300,14 +345,32 @@ impl RunningGateway {
         Arc::clone(&self.gateway)
     }
 
+    /// Returns the addresses at which users may reach this gateway.
+    fn own_addresses(&self) -> Vec<IpAddr> {
+        let mut own: Vec<_> = self.gateway.listening().iter().map(|(at, _)| at.ip()).collect();
+        if own.iter().any(IpAddr::is_unspecified) {
+            own.extend(local_addresses());
+        }
+        own.extend(&self.parts.public_addresses);
+        own
+    }
+
     /// Stops accepting connections, drains the open ones and shuts down.
     pub async fn leave(mut self) {
-        self.stop_tasks().await;
+        if let Some(reporting) = self.reporting.take() {
+            reporting.end().await;
+        }
+        let own = self.own_addresses();
+        let is_in_dns = withdrawal::can_be_withdrawn(&self.gateway, &own);
         // Deregister, so that the next switchover does not wait for this gateway. If that fails,
         // the controllers notice its silence.
         let path = format!("/v1/gateways/{}", self.parts.settings.name);
         let last = self.gateway.farewell();
         let _ = timeout(DEREGISTER_TIMEOUT, self.clients[0].put_json(&path, &last)).await;
+        if is_in_dns {
+            withdrawal::await_withdrawal(&self.gateway, &own).await;
+        }
+        self.stop_tasks().await;
         let exclusive = self.gateway.exclusive();
         let Self { gateway, parts, following, name_relay: telling, holder_client: speaker, .. } =
             self;
@@ -377,8 +440,10 @@ impl RunningGateway {
         self.stop.cancel();
         self.tasks.close();
         self.tasks.wait().await;
-        if let Some(stored) = self.stored.take() {
-            stored.end().await;
+        for task in
+            [self.reporting.take(), self.renewal.take(), self.stored.take()].into_iter().flatten()
+        {
+            task.end().await;
         }
     }
 }

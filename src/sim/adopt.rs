@@ -82,6 +82,7 @@ fn give_names(cluster: &mut Cluster) {
                 .zip([1, 2].map(|last| vec![IpAddr::from([192, 0, 2, last])]))
                 .collect(),
             aliases: BTreeMap::new(),
+            all_gateways: false,
         };
         zone.fixed = Fixed::default();
         zone.names = groups.into_iter().map(name).collect();

@@ -99,6 +99,8 @@ pub struct Shape {
     pub many_groups: bool,
     /// Whether the controllers check the addresses in DNS answers as ways in.
     pub ways_in: bool,
+    /// Whether the name of `shop` leads to the addresses of both planes, as its `gateways`.
+    pub all_gateways: bool,
 }
 
 /// The settings of the database that vary between runs.
@@ -158,6 +160,7 @@ impl Default for Shape {
             follower: false,
             many_groups: false,
             ways_in: false,
+            all_gateways: false,
         }
     }
 }
@@ -226,6 +229,11 @@ pub fn cluster(shape: &Shape) -> Cluster {
     if let Some(Group { policy, .. }) = groups.get_mut(&group("shop")) {
         (policy.max_errors, policy.when_slow) = (shape.users.max_errors, shape.users.when_slow);
     }
+    let mut zone = zone(groups.keys());
+    let name = zone.names.iter_mut().find(|it| shape.all_gateways && it.group == group("shop"));
+    if let Some((name, shop)) = name.zip(groups.get_mut(&group("shop"))) {
+        (name.all_gateways, shop.gateways) = (true, name.addresses.clone());
+    }
     let routes = groups
         .keys()
         .enumerate()
@@ -239,7 +247,7 @@ pub fn cluster(shape: &Shape) -> Cluster {
         members: controllers.map(|member| (member.id, member)).collect(),
         observers: (FIRST_OBSERVER..).zip(OBSERVERS).map(observer).take(shape.observers).collect(),
         services,
-        zones: BTreeMap::from([("biplane.test".to_owned(), zone(groups.keys()))]),
+        zones: BTreeMap::from([("biplane.test".to_owned(), zone)]),
         groups,
         routes,
         references: if shape.references { references() } else { BTreeMap::new() },
@@ -413,6 +421,7 @@ fn hooks(exclusive: bool) -> Hooks {
         after: Some(program("after")),
         replication: exclusive.then(replication),
         wake: None,
+        undo: None,
     }
 }
 
@@ -452,6 +461,9 @@ fn group_settings(shape: &Shape, services: Vec<ServiceName>) -> Group {
         follows: None,
         team: None,
         shared: shape.arranged.shared.then(|| service_name("log")).into_iter().collect(),
+        needs: Vec::new(),
+        gateways: BTreeMap::new(),
+        public_name: None,
     }
 }
 
@@ -531,6 +543,7 @@ fn zone<'a>(groups: impl Iterator<Item = &'a GroupName>) -> ZoneSettings {
                 })
                 .collect(),
             aliases: BTreeMap::new(),
+            all_gateways: false,
         })
         .collect();
     ZoneSettings {

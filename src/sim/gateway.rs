@@ -45,6 +45,8 @@ pub struct Gateway {
     epochs: BTreeMap<GroupName, Epoch>,
     /// The epochs that it has from a restored copy, and that no controller has published.
     ahead: BTreeMap<GroupName, Epoch>,
+    /// The hold of each group whose users wait. Its requests take no time, so none is running.
+    holds: BTreeMap<GroupName, u64>,
     /// The DNS name table (the route that each name follows), as last received from a controller
     /// with a quorum.
     names: Option<NameTable>,
@@ -71,6 +73,7 @@ impl Gateway {
             traffic: BTreeMap::new(),
             epochs: BTreeMap::new(),
             ahead: BTreeMap::new(),
+            holds: BTreeMap::new(),
             names: None,
             stream: NameStream::default(),
             up: true,
@@ -116,7 +119,13 @@ impl Gateway {
         if self.proxies_http {
             HttpRoute::follow(&mut self.http, view);
         }
-        let mut changed = false;
+        let holds = view
+            .ledger
+            .holds_for_moves()
+            .into_iter()
+            .map(|(group, it)| (group.clone(), it.id))
+            .collect();
+        let mut changed = std::mem::replace(&mut self.holds, holds) != self.holds;
         for (group, route) in view.routes.iter() {
             let any = mutants::active(Mutant::M30OldRouteFollowed);
             let newer = |known: &Epoch| *known < route.epoch || (any && *known != route.epoch);
@@ -191,6 +200,7 @@ impl Gateway {
             users: BTreeMap::new(),
             served: BTreeMap::new(),
             credential: None,
+            drained: self.holds.clone(),
         };
         report.groups.extend(self.ahead.clone());
         self.http.iter().for_each(|route| route.add_to(&mut report));

@@ -83,6 +83,8 @@ mod tests {
         "chores-do-not-hinder-a-failover",
         "database-site-drill-takes-the-place-of-an-approval",
         "database-site-is-cut-off",
+        "dead-gateway-is-withdrawn",
+        "planned-move-holds-users",
         "dead-way-in-is-a-reason-to-fail-over",
         "drill-of-errors",
         "drill-of-errors-is-aborted",

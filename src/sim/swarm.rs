@@ -403,6 +403,7 @@ fn shape(rng: &mut Rng, observers: bool) -> Shape {
         follower: false,
         many_groups: false,
         ways_in: false,
+        all_gateways: false,
     }
 }
 

@@ -34,7 +34,7 @@ class Sites(Processes):
     """Connects the sites through the namespace `hub`, and moves this process to one of them."""
 
     def __init__(self, directory, round_trips, address=ADDRESS, home="third"):
-        """`round_trips` has the milliseconds for each pair of sites. Each address is in a /24 whose router ends with 1."""
+        """`round_trips` has the milliseconds for each pair of sites, or a site and an address. Each address is in a /24 whose router ends with 1."""
         super().__init__(directory)
         self.address, self.netem = address, None
         os.makedirs("/run/netns", exist_ok=True)
@@ -66,7 +66,7 @@ class Sites(Processes):
             if not subprocess.run([*inside("hub"), "tc", "-batch", "-"], input=netem, text=True, capture_output=True).returncode:
                 self.netem = queue
                 return
-        pairs = [f"{self.address[one]},{self.address[other]},{ms}" for (one, other), ms in round_trips.items()]
+        pairs = [f"{self.address[one]},{self.address.get(other, other)},{ms}" for (one, other), ms in round_trips.items()]
         self.start("delay", sys.executable, "-B", DELAY_LINE, *pairs, site="hub")
         until("the delay line", lambda: "ready" in self.log("delay"))
 

@@ -28,9 +28,10 @@ PACKAGES=(
     knot sqlite3 bird2 frr exabgp keepalived patroni python3-etcd postgresql samba-ad-dc samba-ad-provision krb5-user
     python3-psycopg2 python3-pymysql python3-cryptography python3-h2 python3-dnspython certbot pebble tinyproxy-bin
     ansible-core msmtp python3-aiosmtpd prometheus-pushgateway
-    openssh-client openssh-server dpkg-dev ca-certificates pgbackrest pgbouncer
+    openssh-client openssh-server dpkg-dev ca-certificates pgbackrest pgbouncer libnss3-tools
 )
 command -v npm >/dev/null || PACKAGES+=(npm)
+[ "${1-}" != --campaigns ] || PACKAGES+=(firefox-esr golang-go default-jdk-headless python3-requests)
 
 debian() {
     # A dry run succeeds without network, and lists each package that is missing.

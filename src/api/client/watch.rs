@@ -225,6 +225,8 @@ mod tests {
             isolation: None,
             proxy_protocol: None,
             former_groups: Vec::new(),
+            hold: None,
+            gateways: Vec::new(),
         };
         let change = RouteChange { name: ServiceName::new("web").unwrap(), entry, revision };
         let long = if revision > EVENTS as u64 { 64 * 1024 } else { 0 };

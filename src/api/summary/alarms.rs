@@ -124,6 +124,7 @@ const fn title(kind: AlarmKind) -> &'static str {
         AlarmKind::OutdatedFile => "Old controller addresses in a file",
         AlarmKind::Database => "Database needs attention",
         AlarmKind::UsersFail => "Users' requests fail",
+        AlarmKind::PublicCertificate => "Certificate for users ends",
         AlarmKind::More => "Too many alarms to list",
     }
 }

@@ -340,6 +340,7 @@ async fn gateway_report_is_queued_only_if_valid_and_names_match() {
         users: BTreeMap::new(),
         served: BTreeMap::new(),
         credential: None,
+        drained: BTreeMap::new(),
     };
     assert_eq!(*node.reports.lock().unwrap(), [expected]);
     put("/v1/gateways/other", report).await.problem(422);

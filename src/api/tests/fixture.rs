@@ -400,6 +400,8 @@ pub(super) fn table(revision: u64, routes: &[(&str, &str, u64)]) -> RouteTable {
             isolation: None,
             proxy_protocol: None,
             former_groups: Vec::new(),
+            hold: None,
+            gateways: Vec::new(),
         };
         (ServiceName::new(name).unwrap(), entry)
     };

@@ -164,6 +164,8 @@ fn route_table_is_under_two_and_a_half_times_its_settings() {
             isolation: None,
             proxy_protocol: None,
             former_groups: Vec::new(),
+            hold: None,
+            gateways: Vec::new(),
         };
         let set = serde_json::to_string(&[(name.clone(), set)]).unwrap().len();
         let reported = serde_json::to_string(&[(name, reported)]).unwrap().len();

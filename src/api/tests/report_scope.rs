@@ -21,6 +21,7 @@ fn zone(groups: &[&str]) -> ZoneSettings {
         group: GroupName::new(group).unwrap(),
         addresses: BTreeMap::new(),
         aliases: BTreeMap::new(),
+        all_gateways: false,
     };
     let (mname, rname) = ("ns.test".to_owned(), "ops.test".to_owned());
     ZoneSettings {

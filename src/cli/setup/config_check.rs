@@ -8,7 +8,8 @@ use biplane_config::{
     read_text,
 };
 use biplane_runtime::config::{
-    parse_agent, parse_client, parse_driver, parse_gateway, parse_node, parse_observer,
+    parse_agent, parse_client, parse_driver, parse_gateway, parse_gateway_file, parse_node,
+    parse_observer,
 };
 use serde::Serialize;
 
@@ -300,7 +301,7 @@ fn of_file(file: &Path, text: &str) -> Result<Findings, Faults> {
             found
         }),
         "observer" => parse_observer(file, text).map(|it| start_check::of_observer(source, &it)),
-        "gateway" => parse_gateway(file, text).map(|it| start_check::of_gateway(source, &it)),
+        "gateway" => parse_gateway_file(file, text).map(|it| start_check::of_gateway(source, &it)),
         "agent" => parse_agent(file, text).map(|agent| {
             start_check::of_agent(source, &agent).and(programs::of_agent(file, text, &agent))
         }),

@@ -10,7 +10,7 @@ use biplane_runtime::clock::Clock;
 use crate::exit::{Exit, Failure};
 use crate::setup::init::{InitError, InitOptions, InitReport, NewMember, entropy_needed, init};
 use crate::setup::kubernetes::Kubernetes;
-use crate::setup::public_site::{PublicSite, SiteAddress};
+use crate::setup::public_site::{PublicSite, SiteAddress, SiteOptions};
 use crate::token::{day_of, in_days};
 use crate::{Context, print};
 
@@ -40,9 +40,8 @@ pub struct InitArgs {
     /// a gateway, a web front end, an API and PostgreSQL
     #[arg(long, value_name = "NAME", value_parser = SiteAddress::parse, conflicts_with_all = ["cluster_file", "kubernetes"])]
     public_site: Option<SiteAddress>,
-    /// The major version of PostgreSQL on those hosts
-    #[arg(long, value_name = "VERSION", default_value_t = 15, requires = "public_site")]
-    postgresql: u16,
+    #[command(flatten)]
+    site_options: SiteOptions,
     /// Also write values and Secrets for the Helm chart, for each site. Without hosts in --controllers, they are for a trial in
     /// one Kubernetes cluster
     #[arg(long)]
@@ -59,7 +58,7 @@ pub(crate) fn run(args: InitArgs, context: &Context) -> Result<Exit, Failure> {
     let kubernetes = args
         .kubernetes
         .then(|| Kubernetes { namespace: args.namespace.clone(), image: args.image.clone() });
-    let (public_site, postgresql) = (args.public_site.clone(), args.postgresql);
+    let (public_site, site_options) = (args.public_site.clone(), args.site_options.clone());
     let options = match &args.cluster_file {
         Some(file) => of_file(args.dir.clone(), file, args.certificate_days)?,
         None => of_arguments(args, kubernetes.as_ref())?,
@@ -73,7 +72,7 @@ pub(crate) fn run(args: InitArgs, context: &Context) -> Result<Exit, Failure> {
         (_, Some(address)) => {
             let next =
                 "give three hosts at three sites: --controllers a=ADDRESS,b=ADDRESS,c=ADDRESS";
-            let site = PublicSite::new(address, &options.members, postgresql);
+            let site = PublicSite::new(address, &options.members, site_options);
             advice.before =
                 format!("put your ports and health pages into {dir}/cluster.toml, then run");
             "then install the hosts: docs/guides/production.md".clone_into(&mut advice.after);

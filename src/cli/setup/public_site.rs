@@ -3,11 +3,12 @@
 //! There are three hosts, each with a controller. The first two also have a plane: a gateway, a web
 //! front end, an API, and PostgreSQL with its agent. The third has Alertmanager.
 
-use std::fmt::Write as _;
+use std::fmt::{self, Write as _};
 use std::fs;
 use std::net::{IpAddr, SocketAddr};
 
 use biplane_config::cluster::domain_name;
+use biplane_net::acme::AccountKey;
 use biplane_net::identity::new_token;
 use biplane_runtime::clock::Clock;
 
@@ -44,6 +45,26 @@ impl SiteAddress {
     }
 }
 
+impl fmt::Display for SiteAddress {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        write!(f, "{}.{}", self.label, self.domain)
+    }
+}
+
+#[derive(Clone, Debug, clap::Args)]
+pub(super) struct SiteOptions {
+    /// The major version of PostgreSQL on those hosts
+    #[arg(long, value_name = "VERSION", default_value_t = 15, requires = "public_site")]
+    postgresql: u16,
+    /// Let the gateways get their certificates from Let's Encrypt, whose terms of service you accept with this option. Without it,
+    /// they need your own site.crt and site.key
+    #[arg(long, requires = "public_site")]
+    acme: bool,
+    /// Lead the name only to the gateway of the active plane, instead of to both
+    #[arg(long, requires = "public_site")]
+    active_gateway_only: bool,
+}
+
 /// One of the three hosts.
 pub(super) struct Host {
     controller: NewMember,
@@ -60,8 +81,7 @@ impl Host {
 pub(super) struct PublicSite {
     address: SiteAddress,
     hosts: [Host; 3],
-    /// The major version of PostgreSQL, which Debian's paths contain.
-    postgresql: u16,
+    options: SiteOptions,
 }
 
 impl PublicSite {
@@ -69,7 +89,7 @@ impl PublicSite {
     pub(super) fn new(
         address: SiteAddress,
         controllers: &[NewMember],
-        postgresql: u16,
+        options: SiteOptions,
     ) -> Result<Self, String> {
         let host = |controller: &NewMember| {
             let ip = controller.member.socket().map(|at| at.ip()).filter(|ip| !ip.is_loopback());
@@ -90,7 +110,7 @@ impl PublicSite {
                 ));
             }
         }
-        Ok(Self { address, hosts, postgresql })
+        Ok(Self { address, hosts, options })
     }
 
     fn planes(&self) -> &[Host] {
@@ -102,6 +122,7 @@ impl PublicSite {
         let options = InitOptions { cluster_toml: Some(self.cluster_file(&options)), ..options };
         let (mut secrets, mut tokens) = (Vec::new(), String::new());
         let password = new_token(Clock.entropy()).1;
+        let account_key = self.options.acme.then(AccountKey::generate).transpose()?;
         for Host { controller: NewMember { name, site, .. }, .. } in self.planes() {
             // The cut of an isolation drill affects all groups, so the agent's token is not limited to `db`.
             for process in ["gateway", "agent"] {
@@ -110,6 +131,11 @@ impl PublicSite {
                 secrets.push((format!("{name}/{process}.token"), token));
             }
             secrets.push((format!("{name}/db.password"), password.clone()));
+            secrets.extend(
+                account_key
+                    .as_ref()
+                    .map(|pem| (format!("{name}/acme.key"), pem.trim_end().to_owned())),
+            );
         }
         let report = init_with_tokens(&options, &tokens)?;
         let writer = Writer { dir: &options.dir };
@@ -120,6 +146,7 @@ impl PublicSite {
             let name = &host.controller.name;
             writer.public(&format!("{name}/gateway.toml"), &self.gateway_file(host))?;
             writer.public(&format!("{name}/agent.toml"), &self.agent_file(host))?;
+            writer.public(&format!("{name}/db.env"), &self.database_variables(host))?;
         }
         for host in &self.hosts {
             use_installed_paths(&writer, &host.controller)?;
@@ -147,9 +174,20 @@ impl PublicSite {
             .zip(&self.hosts)
             .map(|(number, host)| format!("\"ns{number}.{zone}\" = [\"{}\"]\n", host.ip))
             .collect();
-        let gateways: String = (self.planes().iter())
-            .map(|host| format!("{} = [\"{}\"]\n", host.controller.site, host.ip))
-            .collect();
+        let (public_name, ip) = (&self.address, |host: &Host| format!("[\"{}\"]", host.ip));
+        let (mut gateways, mut addresses) = (String::new(), String::new());
+        let leads_to = if self.options.active_gateway_only {
+            addresses.extend(
+                self.planes()
+                    .iter()
+                    .map(|host| format!("{} = {}\n", host.controller.site, ip(host))),
+            );
+            "the gateway of the active plane"
+        } else {
+            gateways =
+                format!("# Each gateway serves either plane.\ngateways = {}\n", self.per_plane(ip));
+            "all working gateways of the group"
+        };
         let (cluster, controllers) = (&options.cluster, controller_tables(&options.members));
         let alertmanager = self.hosts[2].at(9093);
         format!(
@@ -188,7 +226,11 @@ preferred_plane = "{first}"
 mode = "auto"
 # Try the other plane if this percentage of the requests fails while the checks pass.
 max_errors = 5
-
+# Requests wait at the gateways during a planned move of the database.
+needs = ["db"]
+# The controllers check each gateway's certificate for this name.
+public_name = "{public_name}"
+{gateways}
 [databases.db]
 engine = "postgresql"
 endpoints = {db}
@@ -198,7 +240,7 @@ max_loss = "10s"
 preferred_plane = "{first}"
 mode = "auto"
 
-# The gateways carry these routes. Each API reaches the primary through its own gateway.
+# The gateways carry these routes.
 [routes.web]
 group = "app"
 [routes.api]
@@ -208,10 +250,10 @@ group = "db"
 
 [zones."{zone}".name_servers]
 {name_servers}
-# The name leads to the gateway of the active plane.
+# The name leads to {leads_to}.
 [zones."{zone}".names."{label}.{zone}"]
 group = "app"
-{gateways}
+{addresses}
 [notify.alertmanager]
 webhook = "http://{alertmanager}/api/v2/alerts"
 alive = "1m"
@@ -231,6 +273,13 @@ alive = "1m"
     fn gateway_file(&self, host: &Host) -> String {
         let (site, access) = (&host.controller.site, self.access(host, "gateway.token"));
         let any = if host.ip.is_ipv6() { "[::]" } else { "0.0.0.0" };
+        let certificates = match self.options.acme {
+            true => format!("acme = [\"{}\"]", self.address),
+            false => {
+                r#"certificates = [{ certificate = "site.crt", key = "site.key" }]"#.to_owned()
+            }
+        };
+        let for_other_site = host.at(6432);
         format!(
             r#"# The gateway of site {site}. docs/reference/configuration.md explains every key.
 name = "gateway-{site}"
@@ -249,19 +298,30 @@ address = "{any}:443"
 mode = "http"
 route = "web"
 rules = [{{ path = "/api", route = "api" }}]
-certificates = [{{ certificate = "site.crt", key = "site.key" }}]
+{certificates}
 
 # The API connects here, and gets the primary.
 [[listen]]
 address = "127.0.0.1:6432"
 route = "db"
+
+# The other site's API connects here while its own gateway is down. Open this port only to that host.
+[[listen]]
+address = "{for_other_site}"
+route = "db"
 "#
         )
     }
 
+    /// Returns libpq's variables for an application on this host: its own gateway, and then the other.
+    fn database_variables(&self, host: &Host) -> String {
+        let other = &self.hosts[usize::from(host.ip == self.hosts[0].ip)];
+        format!("PGHOST=127.0.0.1,{}\nPGPORT=6432\n", other.ip)
+    }
+
     fn agent_file(&self, host: &Host) -> String {
         let (site, access) = (&host.controller.site, self.access(host, "agent.token"));
-        let version = self.postgresql;
+        let version = self.options.postgresql;
         format!(
             r#"# The agent of the database on {site}. docs/reference/configuration.md explains every key.
 name = "db-{site}"
@@ -327,7 +387,11 @@ mod tests {
     }
 
     fn site(controllers: &[NewMember]) -> Result<PublicSite, String> {
-        PublicSite::new(SiteAddress::parse("WWW.Example.com.")?, controllers, 17)
+        PublicSite::new(
+            SiteAddress::parse("WWW.Example.com.")?,
+            controllers,
+            SiteOptions { postgresql: 17, acme: true, active_gateway_only: false },
+        )
     }
 
     #[test]
@@ -354,6 +418,8 @@ mod tests {
             assert_eq!(gateway.controllers[0].endpoint().host, hosts[1]);
             parse_agent(temp.path(), &read("a/agent.toml")).unwrap();
             assert_eq!(read("a/db.password"), read("b/db.password"));
+            assert_eq!(read("a/acme.key"), read("b/acme.key"));
+            assert!(checked.cluster.zones["gslb.example.com"].names[0].all_gateways);
             assert_ne!(read("a/gateway.token"), read("b/gateway.token"));
             assert!(
                 read("delegation.zone").ends_with("www.example.com. CNAME www.gslb.example.com.\n")

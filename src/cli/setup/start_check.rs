@@ -9,7 +9,7 @@ use std::path::Path;
 use std::sync::Arc;
 
 use biplane_config::{ClusterText, Faults};
-use biplane_gateway::{AccessLogTarget, Listen, ListenerFiles};
+use biplane_gateway::{AccessLogTarget, Listen, ListenerFiles, ListenerOptions};
 use biplane_io::agent::{FenceStore, RunningHooks};
 use biplane_kernel::ledger::Cluster;
 use biplane_model::{Expiry, MemberName};
@@ -19,10 +19,10 @@ use biplane_net::identity::{
 };
 use biplane_runtime::clock::Clock;
 use biplane_runtime::config::{
-    AgentSettings, ClientSettings, Credential, DriverSettings, GatewaySettings, NodeSettings,
+    AgentSettings, ClientSettings, Credential, DriverSettings, GatewayFile, NodeSettings,
     ObserverSettings,
 };
-use biplane_runtime::gateway::watched_certificates;
+use biplane_runtime::gateway::{acme_challenges, watched_certificates};
 use biplane_runtime::node::dns::transfers;
 use biplane_runtime::node::parts::{NodeParts, notifier};
 use biplane_runtime::node::{NodeError, check_authorities};
@@ -318,8 +318,11 @@ fn of_token_user(source: &Source<'_>, ca: &Path, token: &Path) -> Findings {
 }
 
 /// Returns warnings about the credentials of a gateway, and the certificates of its listeners.
-pub(crate) fn of_gateway(source: &Source<'_>, settings: &GatewaySettings) -> Findings {
-    let unusable = |listen: &Listen| Some(ListenerFiles::read(listen).err()?.to_string());
+pub(crate) fn of_gateway(source: &Source<'_>, file: &GatewayFile) -> Findings {
+    let settings = &file.settings;
+    let unusable = |listen: &Listen| {
+        Some(ListenerFiles::read(listen, &ListenerOptions::default()).err()?.to_string())
+    };
     let of_log = settings.access_log.as_ref().map(AccessLogTarget::check).and_then(Result::err);
     let watched = watched_certificates(&settings.listen);
     let endings = watched.iter().filter_map(|it| ending(&it.file, &it.expiry));
@@ -328,6 +331,7 @@ pub(crate) fn of_gateway(source: &Source<'_>, settings: &GatewaySettings) -> Fin
         .iter()
         .filter_map(unusable)
         .chain(endings)
+        .chain(acme_challenges(file).err().map(|it| it.to_string()))
         .chain(of_log.map(|it| it.to_string()));
     let of_listeners = of_listeners.chain(ignored::of_listeners(&settings.listen));
     let found = of_token_user(source, &settings.ca, &settings.token)

@@ -72,7 +72,7 @@ impl Coverage<'_> {
         let routes = self.cluster.routes.values().filter(|route| route.group == name.group);
         let public: Vec<_> = routes.filter_map(|route| route.front_door.as_ref()).collect();
         let warn = |(plane, host): (&PlaneName, String)| {
-            if public.iter().any(|endpoint| same_host(&endpoint.host, &host)) {
+            if name.all_gateways || public.iter().any(|endpoint| same_host(&endpoint.host, &host)) {
                 return None;
             }
             // A checked host name might resolve to this address, so assume that it does.

@@ -1,4 +1,6 @@
-//! Parses `follows`, which keeps a group on the plane of another group, its leader.
+//! Parses the keys that name another group: `follows` and `needs`.
+
+use std::collections::BTreeSet;
 
 use biplane_model::GroupName;
 
@@ -15,7 +17,9 @@ pub(super) fn read(
 ) {
     let followers: Vec<_> = sections.iter().filter(|(_, it)| it.has("follows")).collect();
     for (name, section) in &followers {
-        let Some(leader) = read_leader(section, databases, groups) else { continue };
+        let text = section.text_or_none("follows", "the name of a group or a database");
+        let leader = text.and_then(|text| find_group(section, "follows", &text, databases, groups));
+        let Some(leader) = leader else { continue };
         let refuse = |key, what: String, write: &str| {
             section.fault(&section.place_of(key), key, what, write);
         };
@@ -53,13 +57,50 @@ pub(super) fn read(
     }
 }
 
-/// Returns the group that `follows` names, directly or by its database.
-fn read_leader(
+/// Sets `needs` of each group in `sections` that has the key.
+pub(super) fn read_needs(
+    sections: &[(Placed<GroupName>, Section<'_>)],
+    databases: &Databases<'_>,
+    groups: &mut Groups,
+) {
+    for (name, section) in sections {
+        let mut needs = BTreeSet::new();
+        for text in section.list("needs", "a list of databases or exclusive groups") {
+            let Some(needed) = find_group(section, "needs", &text, databases, groups) else {
+                continue;
+            };
+            if needed == name.value {
+                section.fault(
+                    &text.place,
+                    "needs",
+                    format!("`{needed}` is this group itself"),
+                    "remove it",
+                );
+            } else if groups.sound.get(&needed).is_some_and(|it| it.value.exclusive.is_none()) {
+                let what = format!("`{needed}` is a shared group, which moves without a pause");
+                section.fault(
+                    &text.place,
+                    "needs",
+                    what,
+                    "name only databases and exclusive groups",
+                );
+            }
+            needs.insert(needed);
+        }
+        if let Some(group) = groups.sound.get_mut(&name.value) {
+            group.value.needs = Vec::from_iter(needs);
+        }
+    }
+}
+
+/// Returns the group that `text` names, directly or by its database.
+fn find_group(
     section: &Section<'_>,
+    key: &str,
+    text: &Placed<String>,
     databases: &Databases<'_>,
     groups: &Groups,
 ) -> Option<GroupName> {
-    let text = section.text_or_none("follows", "the name of a group or a database")?;
     if groups.faulty.contains(&text.value) {
         return None;
     }
@@ -68,10 +109,10 @@ fn read_leader(
         let found = databases.iter().find(|(_, database)| database.name.as_str() == text.value);
         found.map(|(group, _)| group)
     };
-    let leader = named.or_else(of_database).cloned();
-    if leader.is_none() {
+    let found = named.or_else(of_database).cloned();
+    if found.is_none() {
         let what = format!("there is no group or database `{}`", text.value);
-        section.fault(&text.place, "follows", what, &groups.instead(&text.value, "groups"));
+        section.fault(&text.place, key, what, &groups.instead(&text.value, "groups"));
     }
-    leader
+    found
 }

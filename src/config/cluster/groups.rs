@@ -15,7 +15,7 @@ use super::super::renamed::{COOLDOWN, DRILL_REQUIREMENT, PREFERRED_PLANE};
 use super::databases::{DatabaseTable, Databases};
 use super::leases::OnLoss;
 use super::services::Services;
-use super::{NamedTables, drills, follows, hooks, leases, named_sections_or, split, users};
+use super::{NamedTables, drills, follows, hooks, leases, named_sections_or, public, split, users};
 
 /// Groups by name.
 pub(super) type Groups = NamedTables<GroupName, Group>;
@@ -61,6 +61,7 @@ pub(super) fn read<'a>(
     }
     groups.faulty.extend(unread);
     follows::read(&sections, databases, &mut groups);
+    follows::read_needs(&sections, databases, &mut groups);
     split::check(&sections, &groups);
     for (_, section) in &sections {
         section.finish();
@@ -108,6 +109,8 @@ fn read_group(
     let team =
         section.parsed_or_none("team", "the name of the team that owns the group", TeamName::new);
     let two_persons = section.boolean("two_persons", false);
+    let gateways = public::read_gateways(section, planes);
+    let public_name = public::read_public_name(section);
     Some(Group {
         services: controllers.sound,
         out_when,
@@ -126,6 +129,9 @@ fn read_group(
         database: database.map(Box::new),
         follows: None,
         team,
+        needs: Vec::new(),
+        gateways,
+        public_name,
     })
 }
 

@@ -17,6 +17,17 @@ pub(super) fn read(group: &Section<'_>, exclusive: bool) -> Hooks {
             program(&section, "before").map(|program| HookProgram { program, timeout: before });
         hooks.after =
             program(&section, "after").map(|program| HookProgram { program, timeout: after });
+        hooks.undo =
+            program(&section, "undo").map(|program| HookProgram { program, timeout: after });
+        if hooks.undo.is_some() && !section.has("before") {
+            let what = "would never run: it takes back what `before` has begun".to_owned();
+            section.fault(
+                &section.place_of("undo"),
+                "undo",
+                what,
+                "add `before`, or remove this key",
+            );
+        }
         hooks.wake = read_wake(&section);
         section.finish();
     }

@@ -17,6 +17,7 @@ mod mistakes;
 mod notify;
 mod observers;
 mod planes;
+mod public;
 mod public_endpoint;
 mod record_text;
 mod records;

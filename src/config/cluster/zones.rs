@@ -160,7 +160,11 @@ fn addresses(section: &Section<'_>, key: &Placed<String>) -> Vec<IpAddr> {
     to_addresses(section, &key.value, section.named_texts(key, write))
 }
 
-fn to_addresses(section: &Section<'_>, key: &str, list: Vec<Placed<String>>) -> Vec<IpAddr> {
+pub(super) fn to_addresses(
+    section: &Section<'_>,
+    key: &str,
+    list: Vec<Placed<String>>,
+) -> Vec<IpAddr> {
     let mut addresses: Vec<IpAddr> = Vec::new();
     for item in list {
         match item.value.parse() {
@@ -198,7 +202,7 @@ fn read_names(
             }
         };
         let (Some(name), Some(targets)) = (name, targets) else { continue };
-        let Targets { addresses, aliases } = targets;
+        let Targets { addresses, aliases, all_gateways } = targets;
         let whole = addresses.len() + aliases.len() == 2;
         let has = if whole || !aliases.is_empty() {
             EntryKind::Route(aliases.values().cloned().collect())
@@ -207,7 +211,7 @@ fn read_names(
         };
         entries.push(self::entry(&all, &key, &name, has));
         let group = group.filter(|_| whole);
-        names.extend(group.map(|group| ZoneName { name, group, addresses, aliases }));
+        names.extend(group.map(|group| ZoneName { name, group, addresses, aliases, all_gateways }));
     }
     names
 }
@@ -263,6 +267,7 @@ fn check_name(
 struct Targets {
     addresses: BTreeMap<PlaneName, Vec<IpAddr>>,
     aliases: BTreeMap<PlaneName, DomainName>,
+    all_gateways: bool,
 }
 
 /// Reads the addresses or the CNAME target of a name on each plane. A plane with neither would get
@@ -277,6 +282,11 @@ fn read_targets(
     let keys = planes.iter().map(PlaneName::as_str);
     let found = entry.lists_by_name(keys.clone(), &["group", "service"]);
     if !keys.clone().any(|plane| entry.has_name(plane)) {
+        let settings = group.and_then(|it| defaults.groups.sound.get(it));
+        let addresses = settings.map(|it| it.value.gateways.clone()).unwrap_or_default();
+        if !addresses.is_empty() && !entry.has_name("service") {
+            return Targets { addresses, all_gateways: true, ..Targets::default() };
+        }
         let endpoints = defaults.of(entry, group, AddressOwner::Name);
         return endpoints.map(|endpoints| hosts_of(entry, endpoints, origin)).unwrap_or_default();
     }

@@ -23,6 +23,7 @@ use super::record::Record;
 use super::request::Outgoing;
 use super::session::RequestGuard;
 use super::visit::Visit;
+use crate::hold::Running;
 use crate::limits;
 
 pub(super) type Broken = Box<dyn std::error::Error + Send + Sync>;
@@ -56,6 +57,7 @@ pub(super) struct PlaneBody {
     pub(super) ahead: Option<Box<ReadAhead>>,
     /// Counts the request when the body is dropped.
     pub(super) visit: Option<Box<Visit>>,
+    pub(super) _running: Option<Running>,
     /// Since when the plane's next piece has been awaited.
     pub(super) stalled: Option<Instant>,
 }

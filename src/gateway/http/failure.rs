@@ -37,6 +37,8 @@ pub(super) enum Failure {
     Overloaded,
     /// The plane is at its limit of requests in flight.
     Shed,
+    /// Too many requests wait for a planned move.
+    HoldFull,
     /// A switchover or the end of a lease cut the connection, or happened while it was being
     /// opened.
     Moved,
@@ -66,6 +68,9 @@ impl Failure {
             Self::NoLease | Self::Moved => "See `biplane status`",
             Self::Overloaded => {
                 "Check `connections` in gateway.toml, and this host's open files and name servers"
+            }
+            Self::HoldFull => {
+                "Too many requests wait for a planned move: move at a time with fewer users"
             }
             Self::Shed => {
                 "The plane is at its `in_flight` in gateway.toml: add servers, and raise it"
@@ -127,7 +132,7 @@ impl Failure {
                 StatusCode::SERVICE_UNAVAILABLE,
                 "The gateway cannot open a connection to the server. Try again.",
             ),
-            Self::Shed => (
+            Self::Shed | Self::HoldFull => (
                 StatusCode::SERVICE_UNAVAILABLE,
                 "The service is busy. No server received the request. Try again.",
             ),

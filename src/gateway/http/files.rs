@@ -6,8 +6,8 @@ use std::path::Path;
 use hyper::StatusCode;
 
 use super::tls::Tls;
-use crate::limits;
 use crate::settings::{GatewayError, Listen};
+use crate::{ListenerOptions, limits};
 
 /// The content of a listener's files.
 #[derive(Clone, Debug, Default, PartialEq)]
@@ -21,10 +21,10 @@ impl ListenerFiles {
     ///
     /// # Errors
     /// Fails if a file or directory cannot be used.
-    pub fn read(listen: &Listen) -> Result<Self, GatewayError> {
+    pub fn read(listen: &Listen, options: &ListenerOptions) -> Result<Self, GatewayError> {
         let Some(mode) = &listen.http else { return Ok(Self::default()) };
-        let tls =
-            Tls::read(mode).map_err(|why| GatewayError::Tls { address: listen.address, why })?;
+        let tls = Tls::read(mode, options)
+            .map_err(|why| GatewayError::Tls { address: listen.address, why })?;
         let unusable =
             |key, path: &Path, source| GatewayError::File { key, path: path.into(), source };
         if let Some(dir) = &mode.acme_webroot {

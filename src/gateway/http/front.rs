@@ -111,7 +111,7 @@ impl HttpFrontend {
         Some(Arc::new(Self {
             rules,
             default: backend(&listen.route, &RuleSettings::default()),
-            tls: tls.clients.clone().map(TlsAcceptor::from),
+            tls: tls.clients.as_ref().map(|it| Arc::new(it.server.clone()).into()),
             address: listen.address,
             mode: mode.clone(),
             error_page: error_page.clone(),

@@ -60,14 +60,23 @@ async fn answer(
     if let Some(failure) = request.invalid {
         return Err(failure);
     }
-    if let Some(webroot) = &mode.acme_webroot
-        && let Some(token) = request.path.path().strip_prefix(local::ACME_PATH)
-    {
-        return local::acme_challenge(request, webroot, token).await;
+    if let Some(token) = request.path.path().strip_prefix(local::ACME_PATH) {
+        if let Some(response) = local::own_challenge(session, request, token) {
+            return Ok(response);
+        }
+        if let Some(webroot) = &mode.acme_webroot {
+            return local::acme_challenge(request, webroot, token).await;
+        }
     }
     if let Some(port) = mode.redirect_to_https.filter(|_| !request.user.https) {
         return local::redirect(request, port);
     }
+    // A health check that waited would count against the plane.
+    let running = if request.is_probe {
+        None
+    } else {
+        Some(backend.route.hold.pass().await.ok_or(Failure::HoldFull)?)
+    };
     let (answer, visit) = forward(session, backend, request).await?;
     let PlaneResponse { mut response, connection, ahead } = answer;
     let is_grpc = request.kind == Kind::Grpc && grpc::is_grpc(response.headers());
@@ -89,6 +98,7 @@ async fn answer(
             connection,
             backend,
             ahead,
+            _running: running.filter(|_| visit.is_some()),
             visit,
             stalled,
         })

@@ -15,6 +15,7 @@ use super::front::Backend;
 use super::request::{Kind, Outgoing};
 use super::session::Session;
 use super::{files, grpc};
+use crate::Challenges;
 
 /// The path below which a certificate authority asks for its challenges (RFC 8555, section 8.3).
 pub(super) const ACME_PATH: &str = "/.well-known/acme-challenge/";
@@ -56,7 +57,7 @@ pub(super) fn error(session: &Session, request: &Outgoing, failure: Failure) -> 
         None => respond(request, status, TEXT, format!("{text}\n").into()),
     };
     response.headers_mut().insert(CACHE_CONTROL, HeaderValue::from_static("no-store"));
-    if failure == Failure::Shed {
+    if matches!(failure, Failure::Shed | Failure::HoldFull) {
         response.headers_mut().insert(RETRY_AFTER, HeaderValue::from_static("1"));
     }
     response
@@ -78,14 +79,32 @@ pub(super) fn redirect(request: &Outgoing, port: u16) -> Result<Response<Source>
     Ok(response)
 }
 
+/// Tokens are base64url, so they can neither name a file outside a directory nor hold markup.
+fn is_token(text: &str) -> bool {
+    text.bytes().all(|it| it.is_ascii_alphanumeric() || it == b'-' || it == b'_')
+}
+
+/// Answers any challenge for a name in `acme`, because another gateway may have placed the order.
+/// The answer is of use only to whoever has the account's key.
+pub(super) fn own_challenge(
+    session: &Session,
+    request: &Outgoing,
+    token: &str,
+) -> Option<Response<Source>> {
+    let settings = session.shared().settings.load();
+    let Challenges { names, account } = settings.challenges.as_ref()?;
+    let is_own =
+        names.contains(&request.host.as_ref()?.host().to_ascii_lowercase()) && is_token(token);
+    is_own.then(|| respond(request, StatusCode::OK, TEXT, account.authorization(token).into()))
+}
+
 /// Serves the file that an ACME client has written for this token.
 pub(super) async fn acme_challenge(
     request: &Outgoing,
     webroot: &Path,
     token: &str,
 ) -> Result<Response<Source>, Failure> {
-    // Tokens are base64url, so they cannot name a file outside the directory.
-    if !token.bytes().all(|it| it.is_ascii_alphanumeric() || it == b'-' || it == b'_') {
+    if !is_token(token) {
         return Err(Failure::NoChallenge);
     }
     let path = webroot.join(ACME_PATH.trim_start_matches('/')).join(token);

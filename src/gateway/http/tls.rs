@@ -2,17 +2,19 @@
 
 use std::collections::BTreeMap;
 use std::io::Read as _;
-use std::path::Path;
+use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
 use biplane_model::ServiceName;
-use biplane_net::identity::{ServedChain, SiteError, ValidityError, read_sites, webhook_tls};
+use biplane_net::identity::{
+    CompanyFiles, ServedChain, SiteCertificates, SiteError, ValidityError, read_sites, webhook_tls,
+};
+use rustls::ClientConfig;
 use rustls::pki_types::UnixTime;
-use rustls::{ClientConfig, ServerConfig};
 use sha2::{Digest as _, Sha256};
 
 use super::settings::HttpMode;
-use crate::limits;
+use crate::{ListenerOptions, limits};
 
 /// The TLS client configurations for a route's planes.
 #[derive(Clone, Debug)]
@@ -25,9 +27,10 @@ pub(super) struct PlaneTls {
 /// same content.
 #[derive(Clone, Debug, Default)]
 pub struct Tls {
-    pub(super) clients: Option<Arc<ServerConfig>>,
+    pub(super) clients: Option<SiteCertificates>,
     pub(super) planes: BTreeMap<ServiceName, PlaneTls>,
-    chains: Vec<ServedChain>,
+    /// The certificates that `gateway.toml` asks for.
+    listed: Vec<CompanyFiles>,
     digest: [u8; 32],
 }
 
@@ -47,6 +50,10 @@ pub enum TlsError {
     /// A chain is not valid at present, and would replace one that is.
     #[error(transparent)]
     Validity(#[from] ValidityError),
+    #[error(
+        "the new certificate lacks {0}, which clients use: issue it again with that name. To drop the name, restart the gateway"
+    )]
+    LostName(String),
 }
 
 impl Tls {
@@ -54,16 +61,25 @@ impl Tls {
     ///
     /// # Errors
     /// Fails if a file cannot be used.
-    pub fn read(mode: &HttpMode) -> Result<Self, TlsError> {
-        let mut digest = Sha256::new();
-        for path in mode.files() {
+    pub fn read(mode: &HttpMode, options: &ListenerOptions) -> Result<Self, TlsError> {
+        let mut digest = Sha256::new_with_prefix(format!("{options:?}"));
+        for path in mode.files().chain(options.acme_files.iter().map(PathBuf::as_path)) {
             // A file that cannot be read is reported below.
             let file = std::fs::File::open(path).map(|file| file.take(limits::TLS_FILE_BYTES));
             let _ = file.and_then(|mut file| std::io::copy(&mut file, &mut digest));
         }
-        let clients = (!mode.certificates.is_empty()).then(|| read_sites(&mode.certificates));
-        let (clients, chains) = clients.transpose()?.unzip();
-        let chains = chains.unwrap_or_default();
+        let by_acme = options
+            .acme_files
+            .iter()
+            .map(|it| CompanyFiles { certificate: it.clone(), key: it.clone() });
+        let listed: Vec<_> = by_acme.clone().chain(mode.certificates.clone()).collect();
+        // A certificate that ACME has yet to deliver or to replace must not stop the gateway.
+        let issued = by_acme.filter(|it| read_sites(std::slice::from_ref(it)).is_ok());
+        let present: Vec<_> = issued.chain(mode.certificates.clone()).collect();
+        let mut clients = (!listed.is_empty()).then(|| read_sites(&present)).transpose()?;
+        if let Some(clients) = clients.as_mut().filter(|_| options.http1_only) {
+            clients.server.alpn_protocols.retain(|it| it != b"h2");
+        }
         let mut planes = BTreeMap::new();
         let mut by_authority = BTreeMap::new();
         for (route, settings) in &mode.upstreams {
@@ -73,18 +89,28 @@ impl Tls {
                 read.clone().map_err(|why| TlsError::Authority { route: route.clone(), why });
             planes.insert(route.clone(), read?);
         }
-        Ok(Self { clients, planes, chains, digest: digest.finalize().into() })
+        Ok(Self { clients, planes, listed, digest: digest.finalize().into() })
     }
 
-    /// Checks that no valid chain of `old` would give way to one that is not valid.
+    fn chains(&self) -> &[ServedChain] {
+        self.clients.as_ref().map_or(&[], |it| &it.chains)
+    }
+
+    /// Checks that no valid chain of `old` would give way to one that is not valid, and that a renewal
+    /// keeps the names in use. An operator who changes the list of certificates may drop a name.
     pub(crate) fn may_replace(&self, old: &Self) -> Result<(), TlsError> {
+        let renewal =
+            self.clients.as_ref().zip(old.clients.as_ref()).filter(|_| self.listed == old.listed);
+        if let Some(name) = renewal.and_then(|(new, old)| new.lost_name(old)) {
+            return Err(TlsError::LostName(name));
+        }
         let now = UnixTime::now();
-        let replacements = ServedChain::replacements(&self.chains, &old.chains);
+        let replacements = ServedChain::replacements(self.chains(), old.chains());
         Ok(replacements.into_iter().try_for_each(|(new, old)| new.may_replace(old, now))?)
     }
 
     pub(crate) fn warn_of_lost_intermediates(&self, old: &Self) {
-        for (new, old) in ServedChain::replacements(&self.chains, &old.chains) {
+        for (new, old) in ServedChain::replacements(self.chains(), old.chains()) {
             new.warn_of_lost_intermediate(old);
         }
     }

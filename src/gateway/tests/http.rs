@@ -5,6 +5,7 @@ mod experiments;
 mod faults;
 mod front_door;
 mod grpc;
+mod hold;
 mod in_flight;
 mod logins;
 mod messages;

@@ -37,6 +37,7 @@ pub(super) fn follows(name: &str, east: Vec<IpAddr>, west: Vec<IpAddr>) -> ZoneN
         group: GroupName::new("shop").unwrap(),
         addresses,
         aliases: BTreeMap::new(),
+        all_gateways: false,
     }
 }
 

@@ -23,6 +23,7 @@ mod odd;
 mod path;
 mod progress;
 mod prometheus;
+mod public;
 mod rate;
 mod runner;
 mod sent;
@@ -35,6 +36,7 @@ pub use exec::{HookError, Programs};
 pub use history::{History, HistoryError, RangeResult, RangeSeries};
 pub use http::is_probe;
 pub use path::{PathConnection, PathProber, local_addresses, unconnected};
+pub use public::public_handshake;
 pub use runner::{Checks, FrontDoorError, ProbeRunner, ProbeSettings};
 
 #[cfg(test)]

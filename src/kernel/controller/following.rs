@@ -345,10 +345,12 @@ impl Following {
             let own = self.own.zones.get(origin).map_or(0, |zone| zone.serial);
             let relayed = learned.serials.get(origin).copied().unwrap_or(own);
             if is_newer(relayed, own) {
-                // If this controller has a different configuration, its rendered zone may differ
-                // from the other servers'. Keep the old serial, so that a server with the correct
-                // zone takes precedence.
-                let serial = if learned.config == self.own.config { relayed } else { own };
+                // With a different configuration, or without knowing the withdrawn gateways, this zone
+                // may differ from the other servers'. Keep the old serial, so that a server with the
+                // correct zone takes precedence.
+                let is_exact = learned.config == self.own.config
+                    && !settings.names.iter().any(|it| it.all_gateways);
+                let serial = if is_exact { relayed } else { own };
                 let zone = render(settings, serial, newest);
                 zones.insert(origin.clone(), Arc::new(zone));
             }

@@ -99,8 +99,10 @@ pub enum Input {
 
 impl From<GatewayReport> for Input {
     fn from(report: GatewayReport) -> Self {
-        let is_plain =
-            report.users.is_empty() && report.served.is_empty() && report.credential.is_none();
+        let is_plain = report.drained.is_empty()
+            && report.users.is_empty()
+            && report.served.is_empty()
+            && report.credential.is_none();
         if is_plain { Self::Gateway(report) } else { Self::GatewayWithUsers(report) }
     }
 }
@@ -128,6 +130,7 @@ fn report_without_users<'de, D: Deserializer<'de>>(from: D) -> Result<GatewayRep
         users,
         served,
         credential,
+        drained: BTreeMap::new(),
     })
 }
 
@@ -465,6 +468,9 @@ pub struct GatewayReport {
     /// The name under which the sender of `users` or `served` has authenticated. The API sets it.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub credential: Option<PrincipalName>,
+    /// For each held group whose running requests have finished, the ID of the hold.
+    #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
+    pub drained: BTreeMap<GroupName, u64>,
 }
 
 /// The result of an effect.

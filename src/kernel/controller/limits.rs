@@ -66,6 +66,8 @@ pub const REQUESTS: usize = 1_024;
 pub const EFFECTS: usize = 256;
 /// Pause between two checks of a new route at the same place.
 pub const VERIFY_PAUSE: Duration = Duration::from_millis(100);
+/// The longest time that running requests get to finish, in each stage of the hold for a planned move.
+pub const REQUESTS_FINISH: Duration = Duration::from_millis(1_500);
 /// Maximum number of DNS names of a group that are checked after a switchover.
 pub const VERIFY_NAMES: usize = 4;
 /// An effect without a receipt after this time is requested again. This is several times the

@@ -201,7 +201,9 @@ impl Controller {
                     self.soft.losses.on_switchover(&self.cx, *id);
                 }
             }
-            Applied::Routed(group) | Applied::Shared(group) => self.publishing.on_routed(group),
+            Applied::Routed(group) | Applied::Shared(group) | Applied::Withdrawn(group) => {
+                self.publishing.on_routed(group)
+            }
             Applied::Lease(group) => {
                 self.soft.holders.note_new_holders(&self.cx, group);
                 self.soft.waits.on_lease(&self.cx.ledger, group);

@@ -16,7 +16,7 @@ use super::peer::{ObserverHeartbeat, PeerMessage};
 use super::users::records::GatewayRecords;
 use super::{CarrierReport, Controller, DataPlaneHint, GatewayReport, Input, Level, Sink};
 use crate::consensus::{FORGOTTEN, SnapshotRecord, WireError, is_answer};
-use crate::ledger::{Command, Ledger, MemberCommand};
+use crate::ledger::{ARBITER_SINCE, Command, Ledger, MemberCommand};
 
 /// Checks that a leader's snapshot can replace this node's ledger.
 fn readable(snapshot: &SnapshotRecord) -> Result<(), String> {
@@ -64,6 +64,17 @@ impl Controller {
                     self.on_records(records);
                 }
                 self.soft.users.pass_on(&self.cx, &mut self.out, &report);
+                if !report.drained.is_empty() {
+                    let message =
+                        PeerMessage::Drained(report.gateway.clone(), report.drained.clone());
+                    self.soft.peers.broadcast_since(
+                        &self.cx,
+                        &mut self.out,
+                        ARBITER_SINCE,
+                        &message.encode(),
+                    );
+                    self.leader.on_drained(&self.cx.ledger);
+                }
                 self.on_gateway(report);
             }
             Input::ClusterFile(cluster) => {
@@ -192,6 +203,10 @@ impl Controller {
             }
             PeerMessage::Users(gateway, observations) => {
                 self.soft.users.on_observations(&self.cx, gateway, observations);
+            }
+            PeerMessage::Drained(gateway, holds) => {
+                self.soft.gateways.on_drained(&gateway, holds);
+                self.leader.on_drained(&self.cx.ledger);
             }
             PeerMessage::Served(json) => {
                 if let Ok(records) = read_json(&json) {
@@ -438,6 +453,8 @@ fn take_forwarded(out: &mut Sink, from: MemberId, commands: Vec<Bytes>) {
             | Command::Impact { .. }
             | Command::TrialFailed { .. }
             | Command::WayIn { .. }
+            | Command::Withdraw { .. }
+            | Command::HoldUsers { .. }
             | Command::Relieve(_)
             | Command::Standby(_)
             | Command::Lost { .. }

@@ -96,6 +96,8 @@ pub(super) enum PeerMessage {
     Crossings(#[serde(with = "serde_bytes")] Vec<u8>),
     /// Sent with each heartbeat of a slow controller, to those that support ruleset 14.
     Slowness(Slowness),
+    /// The holds for which a gateway's requests have finished. Sent to controllers that support ruleset 14.
+    Drained(GatewayName, BTreeMap<GroupName, u64>),
 }
 
 /// The part of a [`GatewayReport`] that controllers relay in one message. Loss and traffic counters
@@ -126,6 +128,7 @@ impl From<RelayedGatewayReport> for GatewayReport {
             lost: BTreeMap::new(),
             traffic: BTreeMap::new(),
             credential: None,
+            drained: BTreeMap::new(),
             users: BTreeMap::new(),
             served: BTreeMap::new(),
         }
@@ -312,6 +315,7 @@ mod tests {
             users: BTreeMap::new(),
             served: BTreeMap::new(),
             credential: None,
+            drained: BTreeMap::new(),
         };
         let lost = BTreeMap::from([(group.clone(), 300)]);
         let losses = PeerMessage::Losses(gateway.clone(), Incarnation(4), lost);

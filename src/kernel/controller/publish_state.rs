@@ -66,14 +66,20 @@ impl Publishing {
         for (origin, settings) in &config.zones {
             let serial = ledger.serials().get(origin).copied().unwrap_or(1);
             let before = self.zones.get(origin).filter(|_| !all);
-            let zone = match before {
-                Some(zone) if zone.serial == serial => Arc::clone(zone),
-                Some(zone) => Arc::new(render_changed(zone, settings, serial, &routed, |group| {
-                    routes.get(group)
-                })),
-                None => Arc::new(render(settings, serial, |group| routes.get(group))),
+            let mut zone = match before {
+                Some(zone) if zone.serial == serial => {
+                    zones.insert(origin.clone(), Arc::clone(zone));
+                    continue;
+                }
+                Some(zone) => {
+                    render_changed(zone, settings, serial, &routed, |group| routes.get(group))
+                }
+                None => render(settings, serial, |group| routes.get(group)),
             };
-            zones.insert(origin.clone(), zone);
+            for name in settings.names.iter().filter(|name| name.all_gateways) {
+                zone.put_gateways(name, &ledger.working_gateways(&name.group));
+            }
+            zones.insert(origin.clone(), Arc::new(zone));
         }
         self.zones = Arc::new(zones);
     }

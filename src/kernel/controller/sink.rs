@@ -246,6 +246,8 @@ fn weight_of(command: &Command) -> usize {
         | Command::Impact { .. }
         | Command::TrialFailed { .. }
         | Command::WayIn { .. }
+        | Command::Withdraw { .. }
+        | Command::HoldUsers { .. }
         | Command::Relieve(_)
         | Command::Lost { .. }
         | Command::CutShort { .. }

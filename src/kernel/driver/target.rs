@@ -2,6 +2,7 @@
 
 use std::collections::BTreeMap;
 use std::fmt;
+use std::net::IpAddr;
 use std::time::Duration;
 
 use biplane_model::{
@@ -34,6 +35,8 @@ pub struct Wanted {
     pub upstream: BTreeMap<PlaneName, Endpoint>,
     /// Whether only the active plane may get traffic, even as a backup.
     pub exclusive: bool,
+    /// The group's working `gateways`. A DNS name without addresses of its own leads to them.
+    pub gateways: Vec<IpAddr>,
 }
 
 impl Wanted {
@@ -63,6 +66,7 @@ impl Wanted {
                 .collect_map(),
             upstream: entry.upstream.clone(),
             exclusive: entry.exclusive,
+            gateways: entry.gateways.clone(),
         })
     }
 
@@ -82,7 +86,9 @@ impl Wanted {
             u32::from_be_bytes([bytes[0], bytes[1], bytes[2], bytes[3]])
         };
         let upstreams = self.upstream.iter().map(|(plane, address)| format!("{plane}={address}"));
-        let values: Vec<String> = upstreams.chain([self.exclusive.to_string()]).collect();
+        let gateways = self.gateways.iter().map(ToString::to_string).collect_set();
+        let values: Vec<String> =
+            upstreams.chain([self.exclusive.to_string()]).chain(gateways).collect();
         ConfigVersion {
             revision: self.revision,
             route: digest(self.route.as_str()),
@@ -292,6 +298,8 @@ pub(super) mod tests {
             isolation: None,
             proxy_protocol: None,
             former_groups: Vec::new(),
+            hold: None,
+            gateways: Vec::new(),
         }
     }
 

@@ -126,6 +126,10 @@ pub enum Command {
     /// The controllers find the way in of one of the group's planes dead, or, without `votes`, no
     /// longer do. Since ruleset 13.
     WayIn { group: GroupName, votes: Option<super::WayInVotes> },
+    /// Replaces the addresses of the group's gateways that DNS does not give out. Since ruleset 14.
+    Withdraw { group: GroupName, addresses: Vec<super::Withdrawal> },
+    /// Makes users wait for a planned move. Since ruleset 14.
+    HoldUsers { switchover: SwitchoverId, stage: crate::switchover::HoldStage },
     /// Opens a confirmation round, in which every observer checks these groups again.
     Question {
         groups: BTreeSet<GroupName>,

@@ -61,6 +61,8 @@ impl Command {
             | Self::Impact { .. }
             | Self::TrialFailed { .. }
             | Self::WayIn { .. }
+            | Self::Withdraw { .. }
+            | Self::HoldUsers { .. }
             | Self::Relieve(_)
             | Self::Intervene(_)
             | Self::Drill(_)

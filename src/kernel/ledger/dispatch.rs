@@ -38,11 +38,13 @@ use super::switchover::operator::{intervene, switch};
 use super::switchover::propose::propose;
 use super::switchover::ratify::decide;
 use super::switchover::step::Transition;
+use super::switchover::user_hold::hold_users;
 use super::switchover::wake::wake_ended;
 use super::upgrade::apply::{finish_upgrade, raise_ruleset};
 use super::users::errors::users_fail;
 use super::users::trial::trial_failed;
 use super::users::way_in::judge_way_in;
+use super::users::withdrawn::withdraw;
 use super::{
     ALARMS_SINCE, Applied, Command, DATABASES_SINCE, EVIDENCE_SINCE, LEASES_SINCE, MEMBERS_SINCE,
     MemberCommand, Outcome, PROPOSER_SINCE, RECONFIGURE_SINCE, RESTORE_SINCE, RefusalReason,
@@ -82,6 +84,8 @@ pub(super) fn apply_command(l: &mut Ledger, e: &mut Entry, command: Command) {
         Command::Impact { group, outage, impact } => note_impact(l, e, &group, outage, impact),
         Command::TrialFailed { switchover, is_worse, after } => trial_failed(l, e, switchover, is_worse, after),
         Command::WayIn { group, votes } => judge_way_in(l, e, &group, votes.as_ref()),
+Command::Withdraw { group, addresses } => withdraw(l, e, &group, addresses),
+Command::HoldUsers { switchover, stage } => hold_users(l, e, switchover, stage),
         Command::Question { groups, config, why } => open_round(l, e, groups, config, why),
         Command::Ballot { question, observer, incarnation, seq, isolated, states } =>
             vote(l, e, question, observer, (incarnation, seq), isolated, states),
@@ -183,6 +187,8 @@ fn refusal_if_unsupported(ruleset: u32, command: &Command) -> Option<RefusalReas
         Command::SiteDrill(_) => (super::STANDBY_SINCE, "unknown variant `site-drill`"),
         Command::Standby(_) => (super::STANDBY_SINCE, "unknown variant `standby`"),
         Command::Slow { .. } => (super::ARBITER_SINCE, "unknown variant `slow`"),
+        Command::Withdraw { .. } => (super::ARBITER_SINCE, "unknown variant `withdraw`"),
+        Command::HoldUsers { .. } => (super::ARBITER_SINCE, "unknown variant `hold-users`"),
         Command::WakeEnded { .. } => (WAKE_SINCE, "unknown variant `wake-ended`"),
         Command::Members(_) => (MEMBERS_SINCE, "unknown variant `members`"),
         Command::Token { change, .. } if change.creates_proposer() => {

@@ -26,6 +26,7 @@ use super::users::UsersKey;
 use super::users::errors::UserErrors;
 use super::users::trial::Trial;
 use super::users::way_in::DeadWayIn;
+use super::users::withdrawn::Withdrawn;
 use crate::shift::TrialResult;
 use crate::switchover::{KnownLag, Wakings};
 
@@ -117,6 +118,9 @@ pub struct GroupState {
     /// The last move before the latest switchover. Since ruleset 13.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub earlier_move: Option<Box<LastMove>>,
+    /// The gateways that DNS does not give out. Since ruleset 14.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub withdrawn: Option<Arc<Withdrawn>>,
 }
 
 store! {
@@ -189,7 +193,8 @@ owners! {
     }
     users_mut(UsersKey) -> UsersFields {
         user_errors: Option<Arc<UserErrors>>, dead_way_in: Option<Arc<DeadWayIn>>,
-        trial: Option<Arc<Trial>>
+        trial: Option<Arc<Trial>>,
+        withdrawn: Option<Arc<Withdrawn>>
     }
     database_mut(DatabaseKey) -> DatabaseFields { database: Option<Arc<DatabaseStatus>> }
     freeze_mut(FreezeKey) -> FreezeFields { frozen: Option<Reason>, frozen_by: Option<Restriction> }

@@ -142,6 +142,7 @@ pub use upgrade::command::UpgradeCommand;
 pub use users::errors::{ErrorContext, UserErrors};
 pub use users::trial::{Setback, SetbackKind, Trial, is_take_back};
 pub use users::way_in::{DeadWayIn, WayInVotes};
+pub use users::withdrawn::{Withdrawal, WithdrawalCause, Withdrawn};
 
 /// Limits of the replicated state. Everything in the state that can grow is bounded by one of them.
 ///
@@ -351,4 +352,10 @@ pub mod limits {
     /// A way in is dead when it has not answered for this time. An ordinary restart of a gateway is
     /// shorter.
     pub const WAY_IN_DEAD: Duration = Duration::from_secs(5);
+    /// The longest time for which gateways make users wait for a planned move.
+    pub const USERS_HELD: Duration = Duration::from_secs(10);
+    /// Time for which a stopping gateway serves on after DNS has withdrawn it: the default TTL.
+    pub const WITHDRAWN_BEFORE_STOP: Duration = Duration::from_secs(5);
+    /// Time for which users wait while a stopping gateway closes their application's database connections.
+    pub const USERS_HELD_FOR_STOP: Duration = Duration::from_millis(1_500);
 }

@@ -303,6 +303,8 @@ pub enum Applied {
     Switchover(SwitchoverId),
     /// The group's route changed.
     Routed(GroupName),
+    /// The group's withdrawn gateways changed.
+    Withdrawn(GroupName),
     /// The share of the group's users that is sent to the other plane changed.
     Shared(GroupName),
     /// Freezes or drains changed.

@@ -42,6 +42,8 @@ fn route_to(plane: usize, counter: u64) -> RouteEntry {
         exclusive: false,
         proxy_protocol: None,
         former_groups: Vec::new(),
+        hold: None,
+        gateways: Vec::new(),
     }
 }
 

@@ -132,7 +132,7 @@ impl UserTotals {
     }
 
     /// Returns whether none of the requests was one of HTTP. Only those have a response time.
-    pub(super) const fn has_only_connections(&self) -> bool {
+    pub(crate) const fn has_only_connections(&self) -> bool {
         self.waited_us == 0
     }
 

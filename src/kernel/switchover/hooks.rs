@@ -23,6 +23,8 @@ named! {
         After = "after",
         /// Scales up the plane to which the group is about to move.
         Wake = "wake",
+        /// Runs when a switchover whose `before` hook has begun is undone or replaced.
+        Undo = "undo",
     }
 }
 
@@ -74,6 +76,9 @@ pub struct Hooks {
     /// Runs before users move to the standby plane, which may be scaled down. Since ruleset 12.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub wake: Option<Wake>,
+    /// Takes back what `before` has begun. Since ruleset 14.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub undo: Option<HookProgram>,
 }
 
 impl Hooks {
@@ -82,6 +87,7 @@ impl Hooks {
             && self.after.is_none()
             && self.replication.is_none()
             && self.wake.is_none()
+            && self.undo.is_none()
     }
 
     /// Returns the program of `hook`, if one is configured.
@@ -90,6 +96,7 @@ impl Hooks {
             Hook::Before => self.before.as_ref(),
             Hook::Replication => self.replication.as_ref().map(|replication| &replication.program),
             Hook::After => self.after.as_ref(),
+            Hook::Undo => self.undo.as_ref(),
             Hook::Wake => self.wake.as_ref().map(|wake| &wake.program),
         }
     }

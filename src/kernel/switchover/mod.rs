@@ -25,7 +25,7 @@ pub use plan::{
 pub use record::{
     DONE_STEPS, Delay, Fencing, Handover, Impact, Kind, StepTime, Switchover, WorsePlane,
 };
-pub use record::{FAILBACK, FOLLOWS};
+pub use record::{FAILBACK, FOLLOWS, HeldUsers, HoldStage};
 pub use step::Step;
 pub use table::{Event, IllegalEvent, State, TABLE, picture};
 pub use wake::{BrokenPlane, LastWaking, Sleep, WakeHookResult, Waking, WakingCause, Wakings};

@@ -184,6 +184,36 @@ pub struct Handover {
     /// configured later does not run for it.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub owes_after: bool,
+    /// Whether the `before` hook has begun, so that `undo` must run unless the switchover gets done.
+    /// Since ruleset 14.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub owes_undo: bool,
+    /// Present while users wait at the gateways for this switchover. Since ruleset 14.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub held_users: Option<HeldUsers>,
+}
+
+/// The users who wait for a planned move.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct HeldUsers {
+    /// The index of the log entry from which the first of them wait.
+    pub index: u64,
+    pub stage: HoldStage,
+}
+
+/// How far a hold reaches. A running request may still have to connect to the moving database, so
+/// its connections wait last.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+#[serde(rename_all = "kebab-case")]
+pub enum HoldStage {
+    /// The users of the groups that need the moving one.
+    Dependents,
+    /// Also those of the moving group.
+    Own,
+}
+
+impl HoldStage {
+    pub(crate) const ALL: [Self; 2] = [Self::Dependents, Self::Own];
 }
 
 /// The effect of a switchover on users.
@@ -261,6 +291,9 @@ impl Switchover {
         let before = self.state;
         self.state = before.next(event)?;
         self.stuck_in = (self.state == State::Stuck).then_some(before);
+        if !matches!(self.state, State::Fencing | State::Activating | State::Undoing) {
+            self.handover.held_users = None;
+        }
         let step = match event {
             Event::Fence => Step::Fencing,
             Event::Activate => Step::Fenced,
@@ -286,6 +319,10 @@ impl Switchover {
         };
         self.note(step.as_str(), at, wall, term);
         Ok(())
+    }
+
+    pub(crate) const fn is_undo_due(&self) -> bool {
+        self.handover.owes_undo && matches!(self.state, State::Undone | State::Overtaken)
     }
 
     /// Records a step, unless the record is full.

@@ -1,12 +1,14 @@
 //! DNS zones: builds the records of each name from routes and TTL settings. This module is pure and
 //! knows no wire format.
 
+mod gateways;
 mod lookup;
 mod records;
 mod render;
 mod serial;
 mod settings;
 
+pub(crate) use gateways::gateway_answer;
 pub use lookup::{MAX_CNAME_CHAIN, ZoneLookup, ancestors};
 pub use records::DomainName;
 pub use records::{Caa, FIXED_TTL, Fixed, FixedData, FixedSet, Mx, RECORD_TYPES, Srv, absolute};

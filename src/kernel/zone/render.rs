@@ -8,9 +8,9 @@ use biplane_model::mutants::{self, Mutant};
 use biplane_model::{Collect as _, Epoch, GroupName, PlaneName, Route, ShareEnd};
 use serde::{Deserialize, Serialize};
 
-use super::EPOCH_LABEL;
 use super::records::{DomainName, FIXED_TTL, FixedData, FixedSet};
 use super::settings::{CutOff, NameServer, Soa, ZoneName, ZoneSettings};
+use super::{EPOCH_LABEL, gateway_answer};
 
 /// The records of one name.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
@@ -213,8 +213,13 @@ impl Zone {
         if !is_under(&name.name, &self.origin) || settings.name_servers.iter().any(is_server) {
             return false;
         }
-        self.put(&name.name, |old| target.merged_into(old));
-        self.put_share(name, route);
+        if name.all_gateways {
+            // Gateways divide the users of a shift among the planes themselves.
+            self.put_gateways(name, &gateway_answer(&name.addresses, &route.plane, &[]));
+        } else {
+            self.put(&name.name, |old| target.merged_into(old));
+            self.put_share(name, route);
+        }
         let record = EpochRecord {
             group: name.group.clone(),
             plane: route.plane.clone(),
@@ -223,6 +228,11 @@ impl Zone {
         let txt = RecordSet { txt: vec![record.to_text()], ..RecordSet::default() };
         self.names.insert(epoch_name(&name.name), Arc::new(txt));
         true
+    }
+
+    /// Sets the addresses of a name that leads to gateways, in this order.
+    pub(crate) fn put_gateways(&mut self, name: &ZoneName, addresses: &[IpAddr]) {
+        self.put(&name.name, |old| old.with_addresses(addresses));
     }
 
     /// Sets or removes the name's alternative records, depending on whether the route has a shifted
@@ -281,23 +291,26 @@ impl<'a> Target<'a> {
     /// Returns `old` with this target's addresses or alias. Records that follow no route, such as
     /// NS at the apex, are retained.
     fn merged_into(self, old: &RecordSet) -> RecordSet {
-        let mut a = Vec::new();
-        let mut aaaa = Vec::new();
         let (addresses, cname) = match self {
             Self::Addresses(all) => (all, None),
             Self::Alias(target) => (&[][..], Some(target.clone())),
         };
-        for address in addresses.iter().collect_set() {
+        RecordSet { cname, ..old.with_addresses(addresses.iter().collect_set()) }
+    }
+}
+
+impl RecordSet {
+    fn with_addresses<'a>(&self, addresses: impl IntoIterator<Item = &'a IpAddr>) -> Self {
+        let (mut a, mut aaaa) = (Vec::new(), Vec::new());
+        for address in addresses {
             match address {
                 IpAddr::V4(v4) => a.push(*v4),
                 IpAddr::V6(v6) => aaaa.push(*v6),
             }
         }
-        RecordSet { a, aaaa, cname, ..old.clone() }
+        Self { a, aaaa, ..self.clone() }
     }
-}
 
-impl RecordSet {
     /// Returns whether the name is an empty non-terminal, which exists only because a deeper name
     /// does.
     pub const fn is_empty(&self) -> bool {

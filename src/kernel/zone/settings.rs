@@ -56,6 +56,10 @@ pub struct ZoneName {
     /// CNAME targets by plane, served instead of addresses.
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
     pub aliases: BTreeMap<PlaneName, DomainName>,
+    /// Whether `addresses` are the group's `gateways`, so that an answer has those of both planes.
+    /// Since ruleset 14.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub all_gateways: bool,
 }
 
 impl ZoneName {

@@ -76,6 +76,12 @@ impl Link {
         list.into_iter().enumerate().filter_map(|(at, der)| Self::parse(at, der)).collect()
     }
 
+    /// Returns the certificates of a chain whose dates matter. Clients use their own copy of a root.
+    pub(super) fn needed(chain: &[Self]) -> impl Iterator<Item = &Self> {
+        let path = chain.first().into_iter().flat_map(|leaf| leaf.path(chain));
+        path.filter(|it| it.position == 0 || !it.is_root())
+    }
+
     pub(super) fn is_root(&self) -> bool {
         self.subject == self.issuer
     }
@@ -117,6 +123,12 @@ pub fn chain_ends(chain: &[CertificateDer<'_>]) -> Option<WallTime> {
 /// Like [`chain_ends`], together with the time at which that expiry raises an alarm.
 pub fn first_to_expire(chain: &[CertificateDer<'_>]) -> Option<Expiry> {
     expiries(&Link::all(chain)).into_iter().min_by_key(|it| it.until)
+}
+
+/// Returns when a third of the first certificate's lifetime is left. That is before its alarm begins.
+pub fn renewal_time(chain: &[CertificateDer<'_>]) -> Option<WallTime> {
+    let Link { from, until, .. } = Link::parse(0, chain.first()?)?;
+    Some(WallTime(until.0 - until.0.saturating_sub(from.0) / 3))
 }
 
 pub(super) fn watched(used_by: &str, file: &Path, found: Vec<Expiry>) -> Vec<WatchedCertificate> {

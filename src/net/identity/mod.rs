@@ -10,6 +10,7 @@ mod company;
 mod current;
 mod own;
 mod pem;
+mod public;
 mod served;
 mod signed;
 mod sites;
@@ -26,15 +27,17 @@ pub use authority::{
     Authority, Issued, SigningRequest, client_name, member_server_name, observer_name,
 };
 pub use chain::first_to_expire;
-pub use chain::{chain_ends, watch_bundle, watch_listener};
+pub use chain::{chain_ends, renewal_time, watch_bundle, watch_listener};
 pub use company::{CompanyError, CompanyFiles, CompanyTls};
 pub use current::{Changes, Current};
 pub use own::{CertificateError, OwnCertificate, OwnTls};
 pub use pem::certificate_ends;
 pub use pem::certificates;
+pub(crate) use pem::key;
+pub use public::{Issuer, judge_as_client};
 pub use served::{ServedChain, ValidityError};
 pub use signed::{SignatureError, Signed};
-pub use sites::{SiteError, read_sites, site_ends, sites_tls, unused_sites};
+pub use sites::{SiteCertificates, SiteError, read_sites, site_ends, sites_tls, unused_sites};
 pub use system::SYSTEM_ROOTS;
 pub use system::check_ssl_cert_file;
 pub use tls::{

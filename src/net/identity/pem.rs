@@ -57,7 +57,7 @@ pub fn certificates(path: &Path) -> Result<Vec<CertificateDer<'static>>, Identit
     certificates_in(path, &read(path)?)
 }
 
-pub(super) fn key(path: &Path) -> Result<PrivateKeyDer<'static>, IdentityError> {
+pub(crate) fn key(path: &Path) -> Result<PrivateKeyDer<'static>, IdentityError> {
     PrivateKeyDer::from_pem_slice(without_marks(&read(path)?).as_bytes())
         .map_err(|error| unreadable(path, "key", &error))
 }

@@ -84,9 +84,7 @@ impl ServedChain {
     fn check_dates(&self, now: UnixTime) -> Result<(), ValidityError> {
         let now = WallTime(now.as_secs().saturating_mul(1000));
         let links = Link::all(&self.chain);
-        let path = links.first().into_iter().flat_map(|leaf| leaf.path(&links));
-        // Clients use their own copy of a root, so the dates of the one in the file do not matter.
-        for &Link { from, until, .. } in path.filter(|it| it.position == 0 || !it.is_root()) {
+        for &Link { from, until, .. } in Link::needed(&links) {
             if until < now {
                 return Err(ValidityError::Expired { file: self.file.clone(), until });
             }

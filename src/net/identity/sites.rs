@@ -3,7 +3,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::PathBuf;
-use std::sync::Arc;
+use std::sync::{Arc, PoisonError, RwLock};
 
 use biplane_model::WallTime;
 use rustls::pki_types::CertificateDer;
@@ -18,6 +18,9 @@ use super::pem::{certificates, key};
 use super::tls::provider;
 use super::{IdentityError, ServedChain};
 
+/// The most names that a listener remembers as being in use.
+const NAMES_IN_USE: usize = 1024;
+
 #[derive(Debug, Default)]
 struct ByName {
     /// The certificates by each of their names, in lower case. A wildcard keeps its `*`.
@@ -25,9 +28,23 @@ struct ByName {
     /// The certificates for all other names: the first one, and those with the same names.
     default: Vec<Arc<CertifiedKey>>,
     suites: Vec<SupportedCipherSuite>,
+    /// The names for which clients have asked, and have got a certificate that has the name.
+    in_use: RwLock<BTreeSet<String>>,
 }
 
 impl ByName {
+    fn having(&self, name: &str) -> impl Iterator<Item = &Arc<CertifiedKey>> + Clone {
+        let wildcard =
+            name.split_once('.').and_then(|(_, rest)| self.named.get(&format!("*.{rest}")));
+        self.named.get(name).into_iter().chain(wildcard).flatten()
+    }
+
+    fn note_use(&self, name: &str) {
+        if self.in_use.read().is_ok_and(|all| all.len() < NAMES_IN_USE && !all.contains(name)) {
+            self.in_use.write().unwrap_or_else(PoisonError::into_inner).insert(name.to_owned());
+        }
+    }
+
     /// Returns whether the client can verify a key. Below TLS 1.3, its cipher suites decide too.
     fn suits(&self, hello: &ClientHello<'_>, certified: &CertifiedKey) -> bool {
         let mut offered =
@@ -41,11 +58,14 @@ impl ResolvesServerCert for ByName {
     fn resolve(&self, hello: ClientHello<'_>) -> Option<Arc<CertifiedKey>> {
         let name =
             hello.server_name().unwrap_or_default().trim_end_matches('.').to_ascii_lowercase();
-        let wildcard =
-            name.split_once('.').and_then(|(_, rest)| self.named.get(&format!("*.{rest}")));
-        let named = || self.named.get(&name).into_iter().chain(wildcard).flatten();
-        let default = if named().next().is_none() { &self.default[..] } else { &[] };
-        let candidates = || named().chain(default);
+        let named = self.having(&name);
+        let default = if named.clone().next().is_some() {
+            self.note_use(&name);
+            &[]
+        } else {
+            &self.default[..]
+        };
+        let candidates = || named.clone().chain(default);
         candidates().find(|it| self.suits(&hello, it)).or_else(|| candidates().next()).cloned()
     }
 }
@@ -73,16 +93,30 @@ pub enum SiteError {
 /// # Errors
 /// Fails if a file cannot be read, or a key does not match its certificate.
 pub fn sites_tls(sites: &[CompanyFiles]) -> Result<Arc<ServerConfig>, SiteError> {
-    read_sites(sites).map(|(server, _)| server)
+    read_sites(sites).map(|it| Arc::new(it.server))
+}
+
+/// The certificates of a listener.
+#[derive(Clone, Debug)]
+pub struct SiteCertificates {
+    pub server: ServerConfig,
+    pub chains: Vec<ServedChain>,
+    by_name: Arc<ByName>,
+}
+
+impl SiteCertificates {
+    /// Returns a name for which clients have used `old`, and which these certificates lack.
+    pub fn lost_name(&self, old: &Self) -> Option<String> {
+        let in_use = old.by_name.in_use.read().unwrap_or_else(PoisonError::into_inner);
+        in_use.iter().find(|name| self.by_name.having(name).next().is_none()).cloned()
+    }
 }
 
 /// Like [`sites_tls`], and also returns the chains that the settings present.
 ///
 /// # Errors
 /// Fails if a file cannot be read, or a key does not match its certificate.
-pub fn read_sites(
-    sites: &[CompanyFiles],
-) -> Result<(Arc<ServerConfig>, Vec<ServedChain>), SiteError> {
+pub fn read_sites(sites: &[CompanyFiles]) -> Result<SiteCertificates, SiteError> {
     let provider = provider();
     let mut chains = Vec::new();
     let mut by_name = ByName { suites: provider.cipher_suites.clone(), ..ByName::default() };
@@ -113,13 +147,14 @@ pub fn read_sites(
             by_name.named.entry(name).or_default().push(Arc::clone(&certified));
         }
     }
+    let by_name = Arc::new(by_name);
     let mut server = ServerConfig::builder_with_provider(provider)
         .with_safe_default_protocol_versions()?
         .with_no_client_auth()
-        .with_cert_resolver(Arc::new(by_name));
+        .with_cert_resolver(by_name.clone());
     server.ticketer = rustls::crypto::ring::Ticketer::new()?;
     server.alpn_protocols = vec![b"h2".to_vec(), b"http/1.1".to_vec()];
-    Ok((Arc::new(server), chains))
+    Ok(SiteCertificates { server, chains, by_name })
 }
 
 /// Returns when the certificate in these files or one of its intermediates expires, if they can be

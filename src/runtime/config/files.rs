@@ -12,7 +12,7 @@ use biplane_config::reader::{Reader, Section, path};
 use biplane_config::renamed::{CONTROLLER, PEER_LISTEN};
 use biplane_config::taken::ListenAddresses;
 use biplane_config::{Faults, limits};
-use biplane_gateway::{AccessLogTarget, Listen};
+use biplane_gateway::{AccessLogTarget, Listen, ListenerOptions};
 use biplane_io::packet_filter::GateSettings;
 use biplane_kernel::controller::Raise;
 use biplane_model::{
@@ -22,10 +22,11 @@ use biplane_net::identity::CompanyFiles;
 use biplane_net::outbound::Proxy;
 use biplane_net::secret_hosts::SecretHosts;
 
+use super::AcmeSettings;
 use super::console::read_console;
 use super::hosts::read_secret_hosts;
 use super::lifecycle::{BackupSettings, read_backup, read_raise};
-use super::listen::read_listen;
+use super::listen::{Listeners, read_listen};
 use super::listen_address::listen_address;
 use super::oidc::read_oidc;
 use super::packet_filter::read_kernel_gate;
@@ -337,8 +338,28 @@ pub(super) fn path_or_none(
     section.has(key).then(|| path(file, section, key, "the path of a file")).flatten()
 }
 
-/// Parses `gateway.toml`.
+/// All of `gateway.toml`, with the keys that are newer than [`GatewaySettings`].
+#[derive(Clone, Debug)]
+#[non_exhaustive]
+pub struct GatewayFile {
+    pub settings: GatewaySettings,
+    pub(crate) options: BTreeMap<SocketAddr, ListenerOptions>,
+    pub(crate) acme: Option<AcmeSettings>,
+}
+
+impl From<GatewaySettings> for GatewayFile {
+    fn from(settings: GatewaySettings) -> Self {
+        Self { settings, options: BTreeMap::new(), acme: None }
+    }
+}
+
+/// Parses `gateway.toml`, and leaves out what only [`GatewayFile`] has.
 pub fn parse_gateway(file: &Path, text: &str) -> Result<GatewaySettings, Faults> {
+    parse_gateway_file(file, text).map(|it| it.settings)
+}
+
+/// Parses `gateway.toml`.
+pub fn parse_gateway_file(file: &Path, text: &str) -> Result<GatewayFile, Faults> {
     Reader::read(&file.display().to_string(), text, |top| {
         let name = top.parsed("name", "a name for this gateway", GatewayName::new);
         let site = read_site(top);
@@ -348,7 +369,9 @@ pub fn parse_gateway(file: &Path, text: &str) -> Result<GatewaySettings, Faults>
         let token = path(file, top, "token", "the path of a file that holds a token");
         let admin = top.parsed_or_none("admin", "ADDRESS:PORT", listen_address);
         let admin = admin.unwrap_or(GATEWAY_ADMIN);
-        let listen = read_listen(file, top, admin);
+        let data_dir = path_or_none(file, top, "data_dir");
+        let mut acme = AcmeSettings::read(file, top, data_dir.as_deref());
+        let Listeners { listen, options } = read_listen(file, top, admin, &mut acme);
         let in_flight = super::in_flight::read_limits(top, &listen);
         let connect_timeout = top.time("connect_timeout", &limits::CONNECT_TIMEOUT);
         let connections = top.number("connections", &limits::GATEWAY_CONNECTIONS);
@@ -356,10 +379,9 @@ pub fn parse_gateway(file: &Path, text: &str) -> Result<GatewaySettings, Faults>
         let drain_timeout = top.time("drain_timeout", &limits::DRAIN_TIMEOUT);
         let access_log = read_access_log(file, top);
         let host = top.parsed_or_none("host", "the name of this host", HostName::new);
-        let data_dir = path_or_none(file, top, "data_dir");
         let kernel_gate = read_kernel_gate(top, None);
         let log = read_log(top);
-        Some(GatewaySettings {
+        let settings = GatewaySettings {
             name: name?,
             site,
             public_addresses,
@@ -378,7 +400,8 @@ pub fn parse_gateway(file: &Path, text: &str) -> Result<GatewaySettings, Faults>
             data_dir,
             kernel_gate,
             log,
-        })
+        };
+        Some(GatewayFile { settings, options, acme: Some(acme).filter(|it| !it.names.is_empty()) })
     })
 }
 

@@ -12,15 +12,18 @@ use biplane_config::cluster::read_networks;
 use biplane_config::host::{in_ascii, request_host};
 use biplane_config::limits::{self, NumberLimit};
 use biplane_config::reader::{Section, path};
-use biplane_gateway::{HostPattern, HttpMode, Rule, RuleSettings};
+use biplane_gateway::{HostPattern, HttpMode, ListenerOptions, Rule, RuleSettings};
 use biplane_model::ServiceName;
 use biplane_net::identity::CompanyFiles;
 
 pub(super) use self::upstreams::Upstreams;
+use super::AcmeSettings;
 use super::files::path_or_none;
 
 /// The keys of a listener that need `http` mode. `headers::KEYS` lists the others.
-const KEYS: [&str; 8] = [
+const KEYS: [&str; 10] = [
+    "acme",
+    "http2",
     "rules",
     "certificates",
     "idle_timeout",
@@ -81,6 +84,23 @@ pub(super) fn read_http(
     })
 }
 
+pub(super) fn read_options(listen: &Section<'_>, acme: &mut AcmeSettings) -> ListenerOptions {
+    if listen.has("http2") && !listen.has("certificates") && !listen.has("acme") {
+        let what =
+            "has no effect: only a listener with TLS offers protocols to its clients".to_owned();
+        listen.fault(
+            &listen.place_of("http2"),
+            "http2",
+            what,
+            "move it to the HTTPS listener, or for a plane to [upstreams.ROUTE]",
+        );
+    }
+    ListenerOptions {
+        http1_only: !listen.boolean("http2", true),
+        acme_files: acme.read_names(listen),
+    }
+}
+
 /// Reads the port to which the listener redirects.
 fn read_redirect(listen: &Section<'_>) -> Option<u16> {
     const KEY: &str = "redirect_to_https";
@@ -96,8 +116,8 @@ fn read_redirect(listen: &Section<'_>) -> Option<u16> {
     if !listen.is_empty("trusted_proxies") {
         return Some(port);
     }
-    if listen.has("certificates") {
-        let what = "has no effect, because this listener has `certificates`".to_owned();
+    if let Some(key) = ["certificates", "acme"].into_iter().find(|key| listen.has(key)) {
+        let what = format!("has no effect, because this listener has `{key}`");
         listen.fault(
             &listen.place_of(KEY),
             KEY,
@@ -168,7 +188,7 @@ fn read_rules(listen: &Section<'_>, upstreams: &Upstreams<'_>) -> Vec<Rule> {
 }
 
 /// Parses a host without a port, and normalises it to lower-case ASCII.
-fn host_name(text: &str) -> Result<String, String> {
+pub(super) fn host_name(text: &str) -> Result<String, String> {
     if let Some((_, rest)) = text.split_once("://") {
         let host = rest.split(['/', ':']).next().unwrap_or(rest);
         return Err(format!("`{text}` is a URL; its host is `{host}`"));

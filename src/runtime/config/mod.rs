@@ -1,5 +1,6 @@
 //! Parses the local files of processes, such as `controller.toml` and `gateway.toml`.
 
+mod acme;
 mod agent;
 mod client;
 mod console;
@@ -19,12 +20,13 @@ mod secondaries;
 #[cfg(test)]
 mod tests;
 
+pub(crate) use acme::AcmeSettings;
 pub use agent::{AgentDatabase, AgentSettings, Hooks, IsolationSettings, KillHooksBy, parse_agent};
 pub use client::{ClientSettings, Credential, parse_client};
 pub use driver::{DriverSettings, parse_driver};
 pub use files::{
-    GatewaySettings, LocalNotify, LogSettings, NodeSettings, ObserverSettings, parse_gateway,
-    parse_node, parse_observer,
+    GatewayFile, GatewaySettings, LocalNotify, LogSettings, NodeSettings, ObserverSettings,
+    parse_gateway, parse_gateway_file, parse_node, parse_observer,
 };
 pub use lifecycle::BackupSettings;
 pub use pull::PullSettings;

@@ -23,10 +23,16 @@ pub(crate) struct FilesInUse {
 impl FilesInUse {
     /// Describes settings that have just been applied, and reads their certificates.
     pub(super) fn read(parts: &GatewayParts) -> Self {
+        let mut certificates = watched_certificates(&parts.settings.listeners);
+        if let Some(acme) = &parts.acme {
+            certificates
+                .extend(acme.names.iter().flat_map(|name| watch_listener(&acme.certificate(name))));
+            WatchedCertificate::keep_most_urgent(&mut certificates);
+        }
         Self {
             site: parts.site.clone(),
             public_addresses: parts.public_addresses.clone(),
-            certificates: watched_certificates(&parts.settings.listeners),
+            certificates,
             rejected: None,
         }
     }

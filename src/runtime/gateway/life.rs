@@ -14,8 +14,9 @@ use biplane_gateway::{
 use biplane_io::agent::AgentStoreError;
 use biplane_io::telemetry::Metrics;
 
+use super::renewal::FirstOrder;
 use crate::config;
-use crate::config::parse_gateway;
+use crate::config::{GatewayFile, parse_gateway_file};
 use tokio::process::Command;
 use tokio::signal::unix::{Signal, SignalKind, signal};
 use tokio::sync::mpsc;
@@ -44,16 +45,16 @@ pub struct GatewayStartOptions {
 /// connections have ended.
 pub fn run(
     begin: GatewayStartOptions,
-    settings: config::GatewaySettings,
+    parsed: impl Into<GatewayFile>,
     metrics: Metrics,
     stop: CancellationToken,
 ) -> crate::Process<'static, GatewayStartError> {
-    Box::pin(run_until_stopped(begin, settings, metrics, stop))
+    Box::pin(run_until_stopped(begin, parsed.into(), metrics, stop))
 }
 
 async fn run_until_stopped(
     begin: GatewayStartOptions,
-    settings: config::GatewaySettings,
+    parsed: GatewayFile,
     metrics: Metrics,
     stop: CancellationToken,
 ) -> Result<(), GatewayStartError> {
@@ -61,13 +62,15 @@ async fn run_until_stopped(
     // Resolve the path now, before an upgrade replaces the executable.
     let program = own_program();
     // Any later change of these files triggers a reload.
-    let watched = file_names(&begin.file, &settings);
+    let watched = file_names(&begin.file, &parsed);
     let seen = stamps(&watched).await;
-    let parts = GatewayParts::read(&settings, Some(metrics.clone()))?;
+    let parts = GatewayParts::of_file(&parsed, Some(metrics.clone()))?;
+    let settings = parsed.settings;
     let needed = u64::try_from(settings.connections).unwrap_or(u64::MAX).saturating_mul(2);
     descriptors::raise_limit("this gateway", needed.saturating_add(GATEWAY_DESCRIPTORS));
     let GatewayStartOptions { file, takeover, given } = begin;
-    let running = start(takeover, given, parts).await?;
+    let mut running = start(takeover, given, parts).await?;
+    running.renew_certificates(FirstOrder::AfterStoredPause).await;
     let listener = settings.data_dir.as_deref().and_then(open_takeover_listener);
     service::ready();
     let life =
@@ -202,9 +205,14 @@ fn own_program() -> Option<PathBuf> {
 }
 
 /// Returns the files that the gateway's configuration depends on.
-fn file_names(file: &Path, settings: &config::GatewaySettings) -> Vec<PathBuf> {
-    let named = named_files(settings).into_iter().map(|(_, path)| path);
-    std::iter::once(file).chain(named).map(Path::to_owned).collect()
+fn file_names(file: &Path, parsed: &GatewayFile) -> Vec<PathBuf> {
+    let named = named_files(&parsed.settings).into_iter().map(|(_, path)| path);
+    let mut all: Vec<_> = std::iter::once(file).chain(named).map(Path::to_owned).collect();
+    if let Some(acme) = &parsed.acme {
+        all.push(acme.account_key.clone());
+        all.extend(acme.names.iter().map(|name| acme.certificate(name)));
+    }
+    all
 }
 
 /// Returns the files that `gateway.toml` names, each after a description of its key.
@@ -325,6 +333,7 @@ impl GatewayProcess {
                     service::reloading();
                     self.retries = false;
                     self.reload().await;
+                    self.running.renew_certificates(FirstOrder::AtOnce).await;
                     service::ready();
                 }
                 _ = look.tick() => {
@@ -358,10 +367,10 @@ impl GatewayProcess {
     /// Reads the files, tries changed credentials and applies the new settings.
     async fn load(&mut self) -> Result<config::GatewaySettings, Rejection> {
         let file = self.file.clone();
-        let settings = off_thread(move || Ok(read_settings(&file))).await??;
-        self.watched = file_names(&self.file, &settings);
-        let (named, metrics) = (settings.clone(), self.metrics.clone());
-        let parts = off_thread(move || read_parts(&named, metrics)).await?;
+        let parsed = off_thread(move || Ok(read_settings(&file))).await??;
+        self.watched = file_names(&self.file, &parsed);
+        let (settings, metrics) = (parsed.settings.clone(), self.metrics.clone());
+        let parts = off_thread(move || read_parts(&parsed, metrics)).await?;
         if parts.token.is_empty() && !self.running.parts.token.is_empty() {
             return Err(format!("{} holds no token", settings.token.display()).into());
         }
@@ -498,10 +507,10 @@ async fn accept_takeover_request(
     }
 }
 
-fn read_settings(file: &Path) -> Result<config::GatewaySettings, Rejection> {
+fn read_settings(file: &Path) -> Result<GatewayFile, Rejection> {
     let name = file.display().to_string();
     let bytes = std::fs::read(file).map_err(|error| format!("{name}: {error}"))?;
-    text_of(&name, bytes).and_then(|text| parse_gateway(file, &text)).map_err(|faults| {
+    text_of(&name, bytes).and_then(|text| parse_gateway_file(file, &text)).map_err(|faults| {
         let line = faults.list().first().map_or(1, |fault| faults.position(fault).line);
         let alarm =
             format!("line {line} of {name} is not valid: `biplane config check {name}` shows why");
@@ -509,12 +518,9 @@ fn read_settings(file: &Path) -> Result<config::GatewaySettings, Rejection> {
     })
 }
 
-fn read_parts(
-    settings: &config::GatewaySettings,
-    metrics: Metrics,
-) -> Result<GatewayParts, String> {
-    named_files(settings).iter().try_for_each(|(key, path)| require_file(key, path))?;
-    GatewayParts::read(settings, Some(metrics)).map_err(|error| error.to_string())
+fn read_parts(parsed: &GatewayFile, metrics: Metrics) -> Result<GatewayParts, String> {
+    named_files(&parsed.settings).iter().try_for_each(|(key, path)| require_file(key, path))?;
+    GatewayParts::of_file(parsed, Some(metrics)).map_err(|error| error.to_string())
 }
 
 /// Returns the changed keys that take effect only in a new process.
@@ -552,7 +558,7 @@ mod tests {
             admin = "127.0.0.1:2"
             listen = [{ address = "127.0.0.1:3", route = "shop" }]
         "#;
-        let settings = parse_gateway(&dir.path().join("gateway.toml"), text).unwrap();
+        let settings = config::parse_gateway(&dir.path().join("gateway.toml"), text).unwrap();
         let parts = GatewayParts::read(&settings, None).unwrap();
         let listener = TakeoverListener::open(dir.path()).unwrap();
         let former = async {

@@ -50,6 +50,7 @@ pub struct GatewayParts {
     pub drain_timeout: Duration,
     /// The process's metrics, if it has any.
     pub metrics: Option<Metrics>,
+    pub(crate) acme: Option<config::AcmeSettings>,
 }
 
 impl fmt::Debug for GatewayParts {
@@ -68,8 +69,18 @@ impl GatewayParts {
         settings: &config::GatewaySettings,
         metrics: Option<Metrics>,
     ) -> Result<Self, GatewayStartError> {
+        Self::of_file(&settings.clone().into(), metrics)
+    }
+
+    pub(super) fn of_file(
+        file: &config::GatewayFile,
+        metrics: Option<Metrics>,
+    ) -> Result<Self, GatewayStartError> {
+        let settings = &file.settings;
         let carried = GatewaySettings {
             listeners: settings.listen.clone(),
+            options: file.options.clone(),
+            challenges: super::acme_challenges(file)?,
             limits: settings.limits.clone(),
             admin: Some(settings.admin),
             connect_timeout: settings.connect_timeout,
@@ -102,6 +113,7 @@ impl GatewayParts {
             stop_timeout: settings.stop_timeout,
             drain_timeout: settings.drain_timeout,
             metrics,
+            acme: file.acme.clone(),
         })
     }
 
@@ -127,6 +139,8 @@ pub enum GatewayStartError {
     /// The CA certificate or the token cannot be read.
     #[error(transparent)]
     Identity(#[from] IdentityError),
+    #[error(transparent)]
+    AccountKey(#[from] biplane_net::acme::AccountKeyError),
     /// The proxy cannot start, for example because a port is taken.
     #[error(transparent)]
     Gateway(#[from] GatewayError),

@@ -28,6 +28,8 @@ pub(crate) struct GatewayCarrier {
     files: Current<FilesInUse>,
     /// Why the routes on disk are not current, if they are not.
     unsaved: Current<Option<String>>,
+    /// Why the gateway gets no certificate by ACME, if it does not.
+    not_renewed: Current<Option<String>>,
     changes: watch::Receiver<u64>,
     activity: BTreeMap<GroupName, Activity>,
     /// The cached addresses of this host, and their expiry time.
@@ -74,10 +76,12 @@ impl GatewayCarrier {
         gateway: Arc<Gateway>,
         files: Current<FilesInUse>,
         unsaved: Current<Option<String>>,
+        not_renewed: Current<Option<String>>,
     ) -> Self {
         Self {
             files,
             unsaved,
+            not_renewed,
             changes: gateway.changes(),
             gateway,
             activity: BTreeMap::new(),
@@ -176,6 +180,7 @@ impl Carrier for GatewayCarrier {
             mirrored: self.gateway.mirror_reports(),
             under_cut: self.gateway.copies_under_cut(),
             certificates,
+            fault: self.not_renewed.get(),
             rejected_files: rejected.or_else(|| self.unsaved.get()),
             listeners: self.listeners(&public_addresses, &host_addresses),
             site,

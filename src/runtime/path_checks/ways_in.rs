@@ -2,10 +2,11 @@
 
 use std::collections::BTreeMap;
 
-use biplane_io::probe::unconnected;
+use biplane_io::probe::{public_handshake, unconnected};
 use biplane_kernel::controller::{ControllerReport, WayIn, WayInCheck, WayInState};
 use biplane_kernel::ledger::limits::WAY_IN_DEAD;
 use biplane_model::Endpoint;
+use biplane_net::identity::Issuer;
 use biplane_net::names::{Names, Unconnected, knock};
 use futures_util::future::select_ok;
 use futures_util::stream::FuturesUnordered;
@@ -20,7 +21,11 @@ use crate::limits::{PATH_QUERY, WAY_IN_CHECK_EVERY};
 /// The result of one check.
 enum Outcome {
     Passed,
+    /// The handshake for the public name has succeeded, with a valid certificate from this issuer.
+    Certified(Issuer),
     Failed(String),
+    /// The server answers, and a user's client would refuse it.
+    Refused(String),
     /// This host could not run the check.
     Skipped,
 }
@@ -29,7 +34,9 @@ enum Outcome {
 #[derive(Default)]
 struct History {
     is_running: bool,
-    has_passed: bool,
+    has_answered: bool,
+    /// Whether this host trusts the last certificate that it has seen there.
+    is_trusted: bool,
     /// When the first of the present run of failed checks began.
     failing_since: Option<Instant>,
 }
@@ -39,11 +46,15 @@ impl History {
     fn record(&mut self, began: Instant, ended: Instant, outcome: Outcome) -> Option<WayInState> {
         self.is_running = false;
         let why = match outcome {
-            Outcome::Passed => {
-                (self.has_passed, self.failing_since) = (true, None);
+            Outcome::Passed | Outcome::Certified(_) => {
+                (self.has_answered, self.failing_since) = (true, None);
                 return Some(WayInState::Open);
             }
             Outcome::Failed(why) => why,
+            Outcome::Refused(why) => {
+                self.has_answered = true;
+                why
+            }
             Outcome::Skipped => return None,
         };
         // One failure proves nothing, however long it took: this process may have been paused.
@@ -51,7 +62,7 @@ impl History {
             self.failing_since = Some(began);
             return None;
         };
-        Some(match self.has_passed {
+        Some(match self.has_answered {
             false => WayInState::Unreached(why),
             true if ended - since >= WAY_IN_DEAD => WayInState::Dead(why),
             true => WayInState::Failing(why),
@@ -86,6 +97,7 @@ pub(super) async fn watch(views: Views, names: &Names, report: &watch::Sender<Co
                 }
             }
             Some((outcome, way_in, began)) = running.next() => {
+                let outcome = compare_issuers(&mut histories, &way_in, outcome);
                 let history = histories.get_mut(&way_in);
                 if let Some(state) = history.and_then(|it| it.record(began, Instant::now(), outcome)) {
                     report.send_if_modified(|it| it.ways_in.insert(way_in, state.clone()) != Some(state));
@@ -95,13 +107,33 @@ pub(super) async fn watch(views: Views, names: &Names, report: &watch::Sender<Co
     }
 }
 
+/// Turns an unknown issuer into a failure if another way in has a trusted one for the same name.
+/// Otherwise the site may use a company's authority, which only its users know.
+fn compare_issuers(
+    histories: &mut BTreeMap<WayIn, History>,
+    way_in: &WayIn,
+    outcome: Outcome,
+) -> Outcome {
+    let Outcome::Certified(issuer) = outcome else { return outcome };
+    if let Some(own) = histories.get_mut(way_in) {
+        own.is_trusted = issuer == Issuer::Trusted;
+    }
+    let mut alike = histories.iter().filter(|(it, _)| it.public_name == way_in.public_name);
+    if issuer == Issuer::Unknown && alike.any(|(_, it)| it.is_trusted) {
+        return Outcome::Refused(
+            "its certificate has an unknown issuer, or lacks its intermediate".to_owned(),
+        );
+    }
+    outcome
+}
+
 async fn check(names: &Names, way_in: &WayIn, how: WayInCheck) -> Outcome {
     let at_port = |port: &u16| {
         let endpoint = Endpoint { host: way_in.host.clone(), port: *port };
-        check_port(names, endpoint, how).boxed()
+        check_port(names, endpoint, way_in.public_name.as_deref(), how).boxed()
     };
     match select_ok(way_in.ports.iter().map(at_port)).await {
-        Ok(_) => Outcome::Passed,
+        Ok((passed, _)) => passed,
         Err(Outcome::Failed(why)) => {
             let ports: Vec<String> = way_in.ports.iter().map(u16::to_string).collect();
             let noun = if ports.len() == 1 { "port" } else { "ports" };
@@ -111,23 +143,35 @@ async fn check(names: &Names, way_in: &WayIn, how: WayInCheck) -> Outcome {
     }
 }
 
-async fn check_port(names: &Names, endpoint: Endpoint, how: WayInCheck) -> Result<(), Outcome> {
+async fn check_port(
+    names: &Names,
+    endpoint: Endpoint,
+    public_name: Option<&str>,
+    how: WayInCheck,
+) -> Result<Outcome, Outcome> {
     let failure = |error: Unconnected| match error.is_own() {
         true => Outcome::Skipped,
         false => Outcome::Failed(unconnected(&error).to_string()),
     };
-    if how == WayInCheck::Handshake {
-        return knock(names, &endpoint, PATH_QUERY).await.map(drop).map_err(failure);
+    if how == WayInCheck::Handshake && public_name.is_none() {
+        return knock(names, &endpoint, PATH_QUERY).await.map(|_| Outcome::Passed).map_err(failure);
     }
     let mut stream =
         names.connect(&endpoint, Instant::now() + PATH_QUERY).await.map_err(failure)?;
-    let reacts = async {
+    let reacts = async move {
+        if let Some(name) = public_name {
+            return public_handshake(stream, name)
+                .await
+                .map(Outcome::Certified)
+                .map_err(Outcome::Refused);
+        }
         // Data, the end of the stream and a reset all show that the process runs.
         let _ = stream.shutdown().await;
         let _ = stream.read(&mut [0]).await;
+        Ok(Outcome::Passed)
     };
     let hangs = || Outcome::Failed("it accepts connections, but does not react".to_owned());
-    timeout(PATH_QUERY, reacts).await.map_err(|_| hangs())
+    timeout(PATH_QUERY, reacts).await.map_err(|_| hangs())?
 }
 
 #[cfg(test)]
@@ -165,7 +209,8 @@ mod tests {
     async fn process_that_hangs_passes_a_handshake_but_closes_no_connection() {
         let listener = tokio::net::TcpListener::bind("127.0.0.1:0").await.unwrap();
         let ports = vec![listener.local_addr().unwrap().port()];
-        let (way_in, names) = (WayIn { host: "127.0.0.1".to_owned(), ports }, Names::default());
+        let (way_in, names) =
+            (WayIn { host: "127.0.0.1".to_owned(), ports, public_name: None }, Names::default());
         assert!(matches!(check(&names, &way_in, WayInCheck::Handshake).await, Outcome::Passed));
         assert!(matches!(check(&names, &way_in, WayInCheck::Close).await, Outcome::Failed(_)));
         tokio::spawn(async move { while listener.accept().await.is_ok() {} });

@@ -122,6 +122,7 @@ fn route(counter: u64) -> Wanted {
         upstream: planes.iter().map(upstream).collect(),
         plane,
         exclusive: false,
+        gateways: Vec::new(),
     }
 }
 

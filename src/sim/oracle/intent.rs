@@ -69,6 +69,7 @@ fn unexplained(view: Option<&View>, effect: &Effect) -> Option<String> {
                 }
                 Hook::Replication => s.state == State::Fencing,
                 Hook::After => s.state == State::Done && s.handover.owes_after,
+                Hook::Undo => s.state.ended() && s.handover.owes_undo,
                 Hook::Wake => false,
             });
             (!wanted).then(|| format!("{id} is not where its hook `{}` is run", order.hook))

@@ -80,7 +80,7 @@ impl NeverOlder {
 }
 
 /// Checks that each DNS name of a routed group exists, and has exactly the addresses and alias of
-/// the active plane.
+/// the active plane, or all gateways that are not withdrawn.
 fn check_zones_match_routes(node: usize, view: &View) -> Finding {
     let zones = view.cluster.iter().flat_map(|cluster| &cluster.zones);
     for (origin, settings) in zones {
@@ -88,14 +88,21 @@ fn check_zones_match_routes(node: usize, view: &View) -> Finding {
             let Some(route) = view.routes.get(&name.group) else { continue };
             let zone = view.zones.get(origin);
             let set = zone.and_then(|zone| zone.names.get(&name.name));
-            let wanted = name.addresses.get(&route.plane).map_or(&[][..], Vec::as_slice);
+            let planes = name
+                .addresses
+                .iter()
+                .filter(|(plane, _)| name.all_gateways || **plane == route.plane);
+            let withdrawn = view.ledger.withdrawn(&name.group);
+            let wanted = planes
+                .flat_map(|(_, ips)| ips)
+                .filter(|ip| withdrawn.iter().all(|it| it.address != **ip));
             let alias = set.and_then(|set| set.cname.as_ref());
             let shown = set.map(|set| {
                 let four = set.a.iter().copied().map(IpAddr::V4);
                 four.chain(set.aaaa.iter().copied().map(IpAddr::V6)).collect::<BTreeSet<_>>()
             });
             if shown.as_ref().is_none_or(|shown| {
-                !shown.iter().eq(&wanted.iter().copied().collect::<BTreeSet<_>>())
+                !shown.iter().eq(&wanted.copied().collect::<BTreeSet<_>>())
                     || alias != name.aliases.get(&route.plane)
             }) {
                 return Err(format!(

@@ -110,7 +110,8 @@ impl Oracle for Weights {
             let names = cluster.zones.get(origin).into_iter().flat_map(|zone| &zone.names);
             // Other oracles cover aliases, and names without addresses on one plane.
             let both = |name: &&ZoneName| {
-                name.aliases.is_empty()
+                !name.all_gateways
+                    && name.aliases.is_empty()
                     && name.addresses.values().filter(|all| !all.is_empty()).count() == 2
             };
             for name in names.filter(both) {

@@ -351,8 +351,11 @@ impl ControllerChecks {
         view: &View,
     ) -> BTreeMap<WayIn, WayInState> {
         let check = |way_in: WayIn| {
-            let address = view.wiring.address_checks().iter().find(|it| it.host == way_in.host)?;
-            let plane = env.cluster.plane_index(&address.plane)?;
+            let names = view.cluster.as_ref()?.zones.values().flat_map(|zone| &zone.names);
+            let ip = way_in.host.parse().ok()?;
+            let (plane, _) =
+                names.flat_map(|name| &name.addresses).find(|(_, ips)| ips.contains(&ip))?;
+            let plane = env.cluster.plane_index(plane)?;
             let why = "timed out".to_owned();
             let state = match self.answered.get(&way_in) {
                 _ if !planes.is_cut(node, plane)

@@ -223,6 +223,7 @@ impl Workload {
                 users: BTreeMap::new(),
                 served: BTreeMap::new(),
                 credential: None,
+                drained: BTreeMap::new(),
             };
             for node in 0..NODES.len() {
                 trio.put(node, BEAT / 4, Input::Gateway(report.clone()));

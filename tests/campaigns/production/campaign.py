@@ -8,7 +8,9 @@ import subprocess
 import time
 from pathlib import Path
 
+import moving_address
 import partial
+import real_clients
 import standby
 from browsers import Browsers
 from deployment import GROUPS, Deployment
@@ -17,8 +19,7 @@ from judge import Strike
 from pyharness import namespaces, sites
 from pyharness.steps import binary_or_build, exit_unless_installed, require, run_script, until
 
-PROGRAMS = ["/lib/systemd/systemd", "pg_ctlcluster", "nginx", "prometheus-alertmanager", "unbound", "knotd", "node", "curl", "openssl"]
-OTHER = sites.OTHER
+PROGRAMS = ["/lib/systemd/systemd", "pg_ctlcluster", "nginx", "prometheus-alertmanager", "unbound", "knotd", "node", "curl", "openssl", "pebble"]
 
 
 def report(result):
@@ -31,21 +32,13 @@ def report(result):
     return not result.violations
 
 
-def end_cooldown(deployment, group, plane):
-    """Leaves a group on `plane`. A failover within the cooldown of the last one would wait, unless that ended with a switchover."""
-    last = next((it for it in deployment.get("/v1/switchovers") if it["group"] == group), None)
-    if last and last["kind"] == "automatic":
-        deployment.switch(group, OTHER[deployment.planes()[group]])
-    deployment.switch(group, plane)
-
-
 def strike_in_turn(deployment, browsers, name, only=None):
     """Strikes each site of a fault, with all groups in the east at first. Later they stay where the last strike has left them."""
     fault, passed = FAULTS[name], True
     for number, site in enumerate(only or fault.sites):
         for group in GROUPS:
             if number == 0 or not fault.is_total:
-                end_cooldown(deployment, group, deployment.planes()[group] if number else "east")
+                deployment.end_cooldown(group, deployment.planes()[group] if number else "east")
         until("users to be served", lambda: browsers.are_served(3))
         strike = Strike(deployment, browsers, name, site)
         with fault.strike(deployment, site):
@@ -58,7 +51,7 @@ def strike_in_turn(deployment, browsers, name, only=None):
 def approval(deployment, browsers):
     """While failovers wait for a person, `ready` must not advise against leaving the lost site."""
     for group in GROUPS:
-        end_cooldown(deployment, group, "east")
+        deployment.end_cooldown(group, "east")
     deployment.shell("""sed 's/^mode = "auto"/mode = "ask"/' prod/cluster.toml > ask.toml""")
     deployment.biplane("config apply ask.toml --yes")
     deployment.settle()
@@ -79,7 +72,7 @@ def approval(deployment, browsers):
 def placement(deployment, _):
     """Without its gateway in the west, neither group is ready."""
     for group in GROUPS:
-        end_cooldown(deployment, group, "east")
+        deployment.end_cooldown(group, "east")
     deployment.on("west", "systemctl stop biplane-gateway")
     deployment.biplane("gateway remove gateway-west")
     for group in GROUPS:
@@ -108,7 +101,10 @@ def run_deployment(options):
     try:
         with Deployment(directory, options.binary) as deployment:
             try:
-                print(f"ok     the guide, from empty hosts to the drills, in {deployment.install():.0f} s")
+                took = deployment.install("--active-gateway-only" if options.layout == "active-gateway" else "")
+                print(f"ok     the guide, from empty hosts to the drills, in {took:.0f} s")
+                if options.layout == "moving-address":
+                    moving_address.install(deployment)
                 deployment.settle()
                 passed = run_part(deployment, options)
             finally:
@@ -136,11 +132,16 @@ def run_part(deployment, options):
         return partial.strike_all(deployment, options.names)
     if options.part == "standby":
         return standby.prove(deployment)
+    if options.part == "clients":
+        raise_budget(deployment)
+        return real_clients.measure(deployment, options.names, options.moves)
+    if options.part == "quick":
+        real_clients.quick(deployment)
     browsers = Browsers(deployment.dir / "web-ca.crt")
     if options.part == "quiet":
         return quiet(deployment, browsers, int(*options.names or [1800]))
     if options.part == "quick":
-        strikes = [("gateway-restarted", ["east"]), ("gateway-hung", ["east"]), ("site-killed", ["east"])]
+        strikes = [("gateway-hung", ["east"]), ("site-killed", ["east"])]
         return all([strike_in_turn(deployment, browsers, name, only) for name, only in strikes]) and standby.quick(deployment, browsers)
     raise_budget(deployment)
     results = [SCENARIOS[it](deployment, browsers) if it in SCENARIOS else strike_in_turn(deployment, browsers, it) for it in options.names]
@@ -149,8 +150,10 @@ def run_part(deployment, options):
 
 def main():
     parser = argparse.ArgumentParser(prog="tests/campaign production")
-    parser.add_argument("part", nargs="?", default="faults", choices=["faults", "partial", "quiet", "ordinary", "quick", "standby"])
+    parser.add_argument("part", nargs="?", default="faults", choices=["faults", "partial", "quiet", "ordinary", "quick", "standby", "clients"])
     parser.add_argument("names", nargs="*")
+    parser.add_argument("--layout", choices=["all-gateways", "active-gateway", "moving-address"], default="all-gateways")
+    parser.add_argument("--moves", type=int, default=20, help="repetitions of each planned event of `clients`")
     parser.add_argument("--jobs", type=int, default=1)
     parser.add_argument("--binary", type=Path)
     parser.add_argument("--keep", action="store_true")
@@ -158,11 +161,12 @@ def main():
     if os.environ.get(namespaces.INSIDE):
         return run_deployment(options)
     shares = [options.names]
-    if known := {"faults": [*FAULTS, *SCENARIOS], "partial": partial.NAMES}.get(options.part):
+    if known := {"faults": [*FAULTS, *SCENARIOS], "partial": partial.NAMES, "clients": real_clients.NAMES}.get(options.part):
         require(set(options.names) <= set(known), f"the faults are: {', '.join(known)}")
         shares = [share for job in range(options.jobs) if (share := (options.names or known)[job :: options.jobs])]
-    exit_unless_installed(PROGRAMS + sites.TOOLS, ["psycopg2"], root=True)
-    common = ["--binary", binary_or_build(options.binary, "release"), *["--keep"] * options.keep]
+    clients = {"quick": ["chromium", "certutil"], "clients": ["chromium", "certutil", "firefox-esr", "go", "java", "bird"]}
+    exit_unless_installed(PROGRAMS + sites.TOOLS + clients.get(options.part, []), ["psycopg2"], root=True)
+    common = ["--binary", binary_or_build(options.binary, "release"), *["--keep"] * options.keep, "--layout", options.layout, "--moves", str(options.moves)]
     with concurrent.futures.ThreadPoolExecutor(len(shares)) as pool:
         return max(pool.map(lambda names: subprocess.call(namespaces.isolated(options.part, *names, *common)), shares))
 

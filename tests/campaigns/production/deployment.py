@@ -3,11 +3,13 @@
 import json
 import os
 import re
+import shutil
 import ssl
 import time
 import urllib.request
 
 from hosts import ADDRESS, SITE_OF, Hosts
+from pyharness.sites import OTHER
 from pyharness.steps import ROOT, Failed, require, run, until
 
 GUIDE = ROOT / "docs/guides/production.md"
@@ -31,25 +33,32 @@ def guide_blocks(guide=GUIDE):
 
 
 class Deployment(Hosts):
-    def install(self):
+    def install(self, init_options=""):
         """Runs the whole guide. Returns the seconds that it took."""
         for name in SITE_OF:
             self.create(name)
         self.prepare_operator()
         began = time.monotonic()
-        for place, block in guide_blocks():
+        (_, init), *rest = guide_blocks()
+        self.shell(f"{init.rstrip()} {init_options}")
+        self.delegate()
+        self.start_resolver()
+        self.start_authority()
+        self.follow(rest)
+        return time.monotonic() - began
+
+    def follow(self, blocks):
+        for place, block in blocks:
             if place == "your machine":
                 self.shell(block)
             elif place == "your machine, until it succeeds":
-                self.delegate()
-                until("the site and its readiness", lambda: self.shell(block), seconds=90, every=1)
+                until("the site and its readiness", lambda: self.shell(block), seconds=120, every=1)
             else:
                 for name in re.split(", | and ", place):
                     self.on(SITE_OF[name], block)
-        return time.monotonic() - began
 
     def prepare_operator(self):
-        """Gives the operator's machine what the guide expects: the program, its package and a certificate."""
+        """Gives the operator's machine what the guide expects: the program and its package."""
         tools = self.dir / "bin"
         tools.mkdir()
         (tools / "biplane").symlink_to(self.binary)
@@ -58,10 +67,24 @@ class Deployment(Hosts):
         for site in SITE_OF.values():
             (tools / f"root-of-{ADDRESS[site]}").symlink_to(f"/proc/{self.init_of(site)}/root/root")
         (self.dir / "biplane_0_all.deb").touch()
-        new_key = "openssl req -x509 -newkey ec -pkeyopt ec_paramgen_curve:P-256 -nodes -days 30"
-        self.shell(f"{new_key} -subj /CN=authority -keyout web-ca.key -out web-ca.crt")
-        extensions = f"-addext subjectAltName=DNS:{NAME} -addext basicConstraints=CA:FALSE"
-        self.shell(f"{new_key} -subj /CN={NAME} {extensions} -CA web-ca.crt -CAkey web-ca.key -keyout site.key -out site.crt")
+
+    def start_authority(self):
+        """Starts Pebble in the place of Let's Encrypt. Users trust its root, `web-ca.crt`."""
+        new_key, host = "openssl req -x509 -newkey ec -pkeyopt ec_paramgen_curve:P-256 -nodes -days 30", ADDRESS["users"]
+        self.shell(f"{new_key} -subj /CN=authority -keyout pebble-ca.key -out pebble-ca.crt")
+        extensions = f"-addext subjectAltName=IP:{host} -addext basicConstraints=CA:FALSE"
+        self.shell(f"{new_key} -subj /CN=pebble {extensions} -CA pebble-ca.crt -CAkey pebble-ca.key -keyout pebble.key -out pebble.crt")
+        settings = {"listenAddress": f"{host}:14000", "managementListenAddress": f"{host}:15000", "httpPort": 80, "tlsPort": 443}
+        (self.dir / "pebble.json").write_text(json.dumps({"pebble": settings | {"certificate": "pebble.crt", "privateKey": "pebble.key"}}))
+        self.start("pebble", "env", "-i", "PEBBLE_VA_NOSLEEP=1", shutil.which("pebble"), "-config", "pebble.json")
+        until("Pebble", lambda: self.shell(f"curl -fsS --cacert pebble-ca.crt -o web-ca.crt https://{host}:15000/roots/0; echo served"))
+        for name in "ab":
+            self.put(SITE_OF[name], self.dir / "pebble-ca.crt", "/etc")
+            with open(self.dir / f"prod/{name}/gateway.toml", "a") as file:
+                file.write(f'[acme]\ndirectory = "https://{host}:14000/dir"\nca = "/etc/pebble-ca.crt"\n')
+
+    def put(self, site, file, directory):
+        shutil.copy(file, f"/proc/{self.init_of(site)}/root{directory}")
 
     def shell(self, commands, **options):
         """Runs commands on the operator's machine."""
@@ -69,7 +92,7 @@ class Deployment(Hosts):
         return run("bash", "-ec", commands, cwd=self.dir, env=environment, **options)
 
     def delegate(self):
-        """Starts the domain's DNS provider with the records from `init`, and the users' resolver."""
+        """Starts the domain's DNS provider with the records from `init`."""
         provider, delegation = ADDRESS["users"], (self.dir / "prod/delegation.zone").read_text()
         (self.dir / "example.com.zone").write_text(f"$TTL 3600\n@ SOA ns hostmaster 1 3600 600 86400 60\n@ NS ns\nns A {provider}\n{delegation}")
         (self.dir / "knot.conf").write_text(
@@ -77,9 +100,15 @@ class Deployment(Hosts):
             f"zone:\n  - domain: example.com\n    storage: {self.dir}\n"
         )
         self.start("provider", "knotd", "-c", "knot.conf")
+
+    def start_resolver(self, settings=""):
+        """Starts the users' resolver with an empty cache."""
+        provider = ADDRESS["users"]
+        if "resolver" in self.started:
+            self.stop("resolver")
         # The stub takes the place of the root servers. Caching and the choice of name servers keep their defaults.
         (self.dir / "unbound.conf").write_text(
-            f'server:\n  username: ""\n  chroot: ""\n  pidfile: ""\n  use-syslog: no\n  directory: "{self.dir}"\n'
+            f'server:\n  username: ""\n  chroot: ""\n  pidfile: ""\n  use-syslog: no\n  directory: "{self.dir}"\n{settings}\n'
             f'stub-zone:\n  name: "."\n  stub-addr: {provider}\nstub-zone:\n  name: "example.com"\n  stub-addr: {provider}\n'
         )
         self.start("resolver", "unbound", "-d", "-c", "unbound.conf")
@@ -97,6 +126,9 @@ class Deployment(Hosts):
         """Returns the alerts that Alertmanager has, without the heartbeat."""
         alerts = read_json(f"http://{ADDRESS['third']}:9093/api/v2/alerts")
         return [alert for alert in alerts if alert["labels"].get("severity") != "none"]
+
+    def has_all_gateways(self):
+        return "\ngateways = " in (self.dir / "prod/cluster.toml").read_text()
 
     def planes(self):
         """Returns the active plane of each group."""
@@ -128,6 +160,13 @@ class Deployment(Hosts):
         if self.planes()[group] != plane:
             self.biplane(f"switch {group} --to {plane}")
             self.settle()
+
+    def end_cooldown(self, group, plane):
+        """Leaves a group on `plane`. A failover within the cooldown of the last one would wait, unless that ended with a switchover."""
+        last = next((it for it in self.get("/v1/switchovers") if it["group"] == group), None)
+        if last and last["kind"] == "automatic":
+            self.switch(group, OTHER[self.planes()[group]])
+        self.switch(group, plane)
 
     def save_logs(self):
         for site in set(SITE_OF.values()) & set(self.started):

@@ -1,6 +1,7 @@
 """The faults of the campaign. Each is a context manager: it strikes a site on entry, and repairs it on exit."""
 
 import contextlib
+import time
 from collections.abc import Callable
 from dataclasses import dataclass
 
@@ -45,6 +46,7 @@ def killed(process):
         unit, whom = process.unit, process.whom
         drop_in = f"/run/systemd/system/{unit}.service.d"
         hosts.on(site, f"mkdir -p {drop_in}; printf '[Service]\\nRestart=no\\n' > {drop_in}/dead.conf; systemctl daemon-reload")
+        hosts.struck_at = time.time()
         hosts.on(site, f"systemctl kill --signal=KILL --kill-whom={whom} {unit}")
         yield
         hosts.on(site, f"rm -r {drop_in}; systemctl daemon-reload")
@@ -91,6 +93,7 @@ def link_to(other):
 
 @contextlib.contextmanager
 def power_loss(hosts, site):
+    hosts.struck_at = time.time()
     hosts.switch_off(site)
     yield
     hosts.heal()

@@ -14,6 +14,8 @@ from pyharness.steps import ROOT, Failed, run, until
 ADDRESS = {"east": "192.0.2.10", "west": "198.51.100.10", "third": "203.0.113.10", "users": "100.64.0.10"}
 SITE_OF = {"a": "east", "b": "west", "c": "third"}
 ROUND_TRIP_MS = 40
+# The address of docs/guides/moving-address.md.
+MOVING_ADDRESS = "198.18.0.80"
 
 # The hosts have no network for packages, and have the machine's already. This does what is left of an installation.
 APT_GET = """#!/bin/sh -e
@@ -32,9 +34,12 @@ class Hosts(Sites):
     """The hosts are named by their sites. This process is among the users."""
 
     def __init__(self, directory, binary):
-        pairs = itertools.combinations(ADDRESS, 2)
+        pairs = [*itertools.combinations(ADDRESS, 2), ("users", MOVING_ADDRESS)]
         super().__init__(directory, dict.fromkeys(pairs, ROUND_TRIP_MS), ADDRESS, home="users")
         self.binary = binary
+        # When a process or a host was last killed.
+        self.struck_at = None
+        self.filter("add chain ip faults router { type filter hook input priority 0; }")
         # With its defaults, Alertmanager starts only on a host that has a private address.
         run("ip", "-n", "third", "address", "add", "10.0.0.10/32", "dev", "eth0")
         run("install", "-d", "-o", "postgres", directory / "backups")
@@ -64,7 +69,8 @@ class Hosts(Sites):
             (seed / path).mkdir(parents=True)
         for unit in (ROOT / "config").glob("biplane-*.service"):
             shutil.copy(unit, seed / "usr/lib/systemd/system")
-        shutil.copytree(ROOT / "config/shop", seed / "usr/share/doc/biplane/examples/shop")
+        for example in "shop", "drivers":
+            shutil.copytree(ROOT / "config" / example, seed / "usr/share/doc/biplane/examples" / example)
         (seed / "etc/hostname").write_text(f"{site}\n")
         (seed / "etc/hosts").write_text(f"127.0.0.1 localhost {site}\n")
         (seed / "etc/resolv.conf").write_text("nameserver 127.0.0.1\n")
@@ -98,9 +104,14 @@ class Hosts(Sites):
 
     def switch_off(self, site):
         """The cut comes first, so that no peer sees a connection close."""
-        self.cut_off(site)
+        self.drop(f"iifname {site}", f"oifname {site}")
+        self.filter(f"add rule ip faults router iifname {site} drop")
         self.stop(site)
         until(f"the processes of {site} to end", lambda: "populated 0" in (self.cgroup / site / "cgroup.events").read_text())
+
+    def heal(self):
+        super().heal()
+        self.filter("flush chain ip faults router")
 
     def freeze(self, site, is_frozen):
         """Stops or continues all processes of a host. Its operating system still completes handshakes."""

@@ -90,7 +90,8 @@ class Strike:
             result.expect(not switchovers and not self.alerts, "routine work moved users or raised an alarm")
         elif result.outage > TTL:
             reported = [it for it in self.get("/v1/outages") if it["id"] not in self.old_outages]
-            result.expect(reported, "users failed, and `report --outages` has no outage")
+            # The outage of one of two gateways is none of the group's.
+            result.expect(reported or (self.deployment.has_all_gateways() and not switchovers), "users failed, and `report --outages` has no outage")
             result.expect(self.alerts, "users failed, and Alertmanager got no alert")
         return result
 

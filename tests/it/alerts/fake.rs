@@ -123,6 +123,7 @@ fn say(bad: bool) {
         "old-controller",
         "outdated-file",
         "path-broken",
+        "public-certificate",
         "restore",
         "site-lost",
         "standby",

@@ -151,7 +151,10 @@ fn named(manual: &Manual) -> Vec<(&Excerpt, &'static str)> {
         assert_eq!(coverage(block, &named), None, "{}", block.fault("remove it from LISTED"));
         named.push((block, reason));
     }
-    let production = manual.blocks.iter().filter(|block| block.page == "production");
+    let production = manual
+        .blocks
+        .iter()
+        .filter(|block| block.page == "production" || block.page == "moving-address");
     named.extend(production.map(|block| (block, "run by tests/campaigns/production")));
     named
 }

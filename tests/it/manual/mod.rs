@@ -4,6 +4,7 @@
 //! define a tour, a list of steps for a shell, run code blocks with real programs, in private
 //! namespaces. `coverage` fails for a block that none of them checks. Links are checked in `tidy`.
 
+mod acme;
 mod certbot;
 mod certificates;
 mod chats;

@@ -99,6 +99,24 @@ async fn sni_selects_certificate_and_reload_picks_up_renewal() {
 }
 
 #[tokio::test]
+async fn renewal_may_lose_only_a_name_that_no_client_has_used() {
+    let dir = tempfile::tempdir().expect("a directory");
+    let own = certificate(dir.path(), "own", "*.shop.test");
+    let site = Site::start_with(|it, _| it.certificates = vec![own.clone()]).await;
+    secure(&site.world, (&own, "www.shop.test"), "h2").await.expect("TLS");
+    let mut settings = GatewaySettings::new(name(GatewayName::new("g1")), Incarnation(5));
+    let http = Some(mode(|it, _| it.certificates = vec![own]));
+    settings.listeners =
+        vec![Listen { http, ..Listen::new(local(), name(ServiceName::new("web"))) }];
+
+    certificate(dir.path(), "own", "shop.test");
+    let refused = site.world.gateway().change(settings.clone()).expect_err("a lost name");
+    assert_contains(&refused.to_string(), &["lacks www.shop.test"]);
+    certificate(dir.path(), "own", "www.shop.test");
+    site.world.gateway().change(settings).expect("it has the name in use");
+}
+
+#[tokio::test]
 async fn client_gets_the_certificate_of_a_name_whose_key_it_can_verify() {
     let dir = tempfile::tempdir().expect("a directory");
     let certificates = [("ecdsa", &rcgen::PKCS_ECDSA_P256_SHA256), ("eddsa", &rcgen::PKCS_ED25519)]

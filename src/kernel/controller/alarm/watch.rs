@@ -37,6 +37,7 @@ use crate::controller::switchover::dns_behind::DnsBehind;
 use crate::controller::switchover::followers::gateway_behind_reason;
 use crate::controller::switchover::hooks::RunningHooks;
 use crate::controller::users::alarm::conditions_of_users;
+use crate::controller::users::vanished::conditions_of_vanished;
 use crate::controller::view::show::denied;
 use crate::controller::{Context, limits};
 use crate::ledger::{AlarmKind, AskState, DRILLS_SINCE, Evidence, KINDS_SINCE, Ledger};
@@ -76,6 +77,9 @@ impl AlarmSources<'_> {
         self.soft.unmade.conditions(self.cx, &self.soft.local, &mut all);
         self.conditions_of_others(&mut all);
         self.path_alarms.conditions(&mut all);
+        if let Some(survey) = self.soft.survey(self.cx) {
+            conditions_of_vanished(self.cx, &self.soft.served, &survey, &mut all);
+        }
         self.soft.upkeep.conditions(self.cx, &mut all);
         self.soft.raising.conditions(self.cx, &mut all);
         advice::conditions(&self.cx.ledger, self.soft.comparing.learned(), &mut all);

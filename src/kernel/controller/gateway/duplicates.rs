@@ -179,6 +179,7 @@ mod tests {
             users: BTreeMap::new(),
             served: BTreeMap::new(),
             credential: None,
+            drained: BTreeMap::new(),
         };
         f.soft.gateways.on_report(&f.cx, &mut f.out, report, kind);
     }

@@ -177,6 +177,13 @@ impl Gateways {
         }
     }
 
+    /// Completes a report that another controller has relayed.
+    pub(crate) fn on_drained(&mut self, name: &GatewayName, holds: BTreeMap<GroupName, u64>) {
+        if let Some(last) = self.last_reports.get_mut(name) {
+            last.report.drained = holds;
+        }
+    }
+
     /// Forgets a gateway that an operator has removed.
     pub(crate) fn remove(&mut self, name: &GatewayName) {
         self.last_reports.remove(name);
@@ -213,6 +220,7 @@ impl Gateways {
 /// Removes unknown groups from a report. They are irrelevant, and storing them would be unbounded.
 pub(crate) fn of_known_groups(ledger: &Ledger, mut report: GatewayReport) -> GatewayReport {
     report.groups.retain(|group, _| ledger.routes().contains_key(group));
+    report.drained.retain(|group, _| report.groups.contains_key(group));
     report
 }
 

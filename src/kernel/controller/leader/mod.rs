@@ -39,14 +39,14 @@ use super::switchover::approvals::Approvals;
 use super::switchover::decide::Decisions;
 use super::switchover::dns_behind::DnsBehind;
 use super::switchover::drive::Driver;
-use super::switchover::hooks::{RunningHooks, wants_after};
+use super::switchover::hooks::{RunningHooks, last_hook};
 use super::switchover::precheck::Prechecks;
 use super::switchover::steps::Steps;
 use super::switchover::verify::Verifying;
 use super::switchover::wake::WakeHooks;
 use super::switchover::witnesses::RouteEvidence;
 use super::users::outages::UserOutages;
-use super::users::way_in::propose_ways_in;
+use super::users::way_in::{propose_ways_in, propose_withdrawals};
 use super::{Context, Level, Receipt, Sink, limits};
 use crate::consensus::Consensus;
 use crate::ledger::{
@@ -130,7 +130,7 @@ impl Leader {
     fn resume(&mut self, cx: &Context) {
         self.devices.wake(cx);
         let forgets = mutants::active(Mutant::M83AfterForgotten);
-        let owes = |s: &Switchover| wants_after(&cx.ledger, s) && !forgets;
+        let owes = |s: &Switchover| last_hook(&cx.ledger, s).is_some() && !forgets;
         let goes_on = |s: &&Arc<Switchover>| {
             !s.state.ended() || s.stuck_in == Some(State::Activating) || owes(s)
         };
@@ -233,6 +233,7 @@ impl Leader {
         self.reach.watch(cx, &soft.peers);
         if let Some(survey) = soft.survey(cx) {
             propose_ways_in(cx, out, &survey);
+            propose_withdrawals(cx, out, &survey);
         }
         if let Some(inspector) =
             soft.inspector(cx).filter(|_| cx.ledger.ruleset() >= EVIDENCE_SINCE)
@@ -343,6 +344,11 @@ impl Leader {
     pub(crate) fn on_gateway(&mut self, ledger: &Ledger, groups: &[GroupName]) {
         let last = groups.iter().filter_map(|group| ledger.groups().get(group)?.switchover);
         last.for_each(|id| self.verifying.touch(id));
+    }
+
+    /// Called when a gateway has finished the requests from before a hold.
+    pub(crate) fn on_drained(&mut self, ledger: &Ledger) {
+        ledger.holding_users().for_each(|(switchover, _)| self.steps.wake(switchover.id));
     }
 
     /// Returns the earliest timer of all components.

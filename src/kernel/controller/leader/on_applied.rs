@@ -3,7 +3,7 @@
 use biplane_model::{AskId, GroupName, QuestionId, SwitchoverId, reasons};
 
 use super::Leader;
-use crate::controller::switchover::hooks::wants_after;
+use crate::controller::switchover::hooks::last_hook;
 use crate::controller::switchover::precheck::Prechecks;
 use crate::controller::switchover::verify::Verifying;
 use crate::controller::{Context, Level, Measure, Output, Sink};
@@ -91,6 +91,7 @@ impl Leader {
             Applied::Refused(what, reason) => self.on_refused(cx, out, what, &reason),
             Applied::Lost(_)
             | Applied::Members
+            | Applied::Withdrawn(_)
             | Applied::Shared(_)
             | Applied::GatewayRemoved(_)
             | Applied::Shift(_)
@@ -211,7 +212,7 @@ impl Leader {
             // A round that is still open gets no further votes, so its decision is due now.
             self.decisions.on_asked(&switchover.group);
         }
-        if !switchover.state.ended() || wants_after(&cx.ledger, &switchover) {
+        if !switchover.state.ended() || last_hook(&cx.ledger, &switchover).is_some() {
             self.steps.wake(id);
         }
     }

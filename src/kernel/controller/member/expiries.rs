@@ -66,6 +66,13 @@ impl Expiries<'_> {
         for report in self.reports.carriers(self.now) {
             let name = report.gateway.as_str();
             self.note_files(&mut found, name, &report.certificates);
+            if let Some(why) = report.fault.as_ref().filter(|_| report.kind == CarrierKind::Gateway)
+            {
+                found.insert(
+                    format!("renewal at {name}"),
+                    reasons::public_certificate_not_renewed(&name, why),
+                );
+            }
             let Some(why) = &report.rejected_files else { continue };
             if report.kind == CarrierKind::Gateway {
                 let text = reasons::gateway_files_rejected(&name, why);
@@ -92,18 +99,35 @@ impl Expiries<'_> {
             if expiry.authority.is_some() {
                 note_authority(found, expiry, &format!("{user} ({file})"));
             } else {
-                let text = reasons::certificate_file_ending(&user, file, &expiry.until);
+                let text = if expiry.until < self.wall {
+                    reasons::public_certificate_expired(&user, file, &expiry.until)
+                } else {
+                    reasons::certificate_file_ending(&user, file, &expiry.until)
+                };
                 found.entry(user).or_insert(text);
             }
         }
     }
 
-    /// Adds a condition for each of [`Self::others`].
+    /// Adds a condition for each of [`Self::others`], and one that pages if users are about to fail.
     pub(crate) fn conditions(&self, ruleset: u32, all: &mut Conditions) {
         for (subject, text) in self.others() {
             // An older controller cannot render these reasons.
             let text = if ruleset >= OPERATIONS_SINCE { text } else { text.to_string().into() };
             all.add(AlarmKind::Certificate, &subject, text);
+        }
+        for report in self.reports.carriers(self.now).filter(|it| it.kind == CarrierKind::Gateway) {
+            for WatchedCertificate { used_by, file, expiry } in &report.certificates {
+                if expiry.authority.is_none() && expiry.is_urgent(self.wall) {
+                    let user = format!("{used_by} of {}", report.gateway);
+                    let text = if expiry.until < self.wall {
+                        reasons::public_certificate_expired(&user, file, &expiry.until)
+                    } else {
+                        reasons::public_certificate_ending(&user, file, &expiry.until)
+                    };
+                    all.add(AlarmKind::PublicCertificate, &user, text);
+                }
+            }
         }
     }
 }
@@ -206,6 +230,13 @@ mod tests {
         f.soft.paths.on_carrier(&f.cx, &mut f.out, report);
         let subjects: Vec<String> = expiries(&f).others().into_keys().collect();
         assert_eq!(subjects, ["files of gateway edge", "listener shop of edge"]);
+        let mut all = Conditions::default();
+        expiries(&f).conditions(f.cx.ledger.ruleset(), &mut all);
+        let pages = all.0.into_keys().filter(|(kind, _)| kind.wakes());
+        assert_eq!(
+            Vec::from_iter(pages),
+            [(AlarmKind::PublicCertificate, "listener shop of edge".to_owned())]
+        );
         f.pass(2 * limits::PATH_REPORT_LIFE);
         assert!(expiries(&f).others().is_empty());
     }

@@ -19,19 +19,24 @@ use crate::zone::is_newer;
 const CORRECT_ADDRESS: &str = "correct the plane's address for this name in the cluster file";
 const OPEN_THE_ADDRESS: &str =
     "check the address in the cluster file, and the firewalls in front of it";
-pub(super) const RUN_A_GATEWAY: &str = "start the gateway at the DNS address of PLANE; if it runs, check its `[[listen]]` and the firewalls in front of it";
+pub(super) const RUN_A_GATEWAY: &str = "start the gateway at the DNS address of PLANE; if it runs, check its `[[listen]]`, its certificate and the firewalls in front of it";
 const CHECK_SECONDARY: &str = "check that it lists every controller as a primary, with the same key, and may transfer the zone";
 
 impl Survey<'_> {
     /// Judges whether each address in the group's DNS answers leads to the plane.
     pub(super) fn address_paths(&self, target: Target<'_>) -> Vec<Finding> {
         let hosts = target.wiring.addresses.get(target.plane).into_iter().flatten();
-        hosts.map(|host| self.judge_address(target, host)).collect()
+        hosts
+            .map(|host| self.judge_address(target, host))
+            .chain(self.gateway_paths(target))
+            .collect()
     }
 
     fn judge_address(&self, target: Target<'_>, host: &str) -> Finding {
         let Target { plane, other, .. } = target;
-        let entrance = self.entrance(target, host).filter(|it| it.listener != Listener::Unknown);
+        let entrance = self
+            .entrance(target, host)
+            .filter(|it| it.listener != Listener::Unknown || it.way_in.public_name.is_some());
         if let Some(why) = entrance.as_ref().and_then(|it| self.way_in_fault(target, &it.way_in)) {
             return Finding::no(
                 Address,

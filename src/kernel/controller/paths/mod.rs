@@ -24,6 +24,7 @@
 //! | `not_following` | the alarm for a missing route, or a fault of a driver's target |
 
 pub(crate) mod alarms;
+mod all_gateways;
 mod carriers;
 pub(crate) mod crossings;
 mod dns;

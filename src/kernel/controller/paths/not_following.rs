@@ -27,7 +27,7 @@ pub(crate) fn conditions_of_not_following(
             .last_reports()
             .get(name)
             .is_some_and(|last_report| last_report.newer.is_some());
-        let text = match (missing, &report.fault) {
+        let text = match (missing, report.target_fault()) {
             (Some(route), _) => reasons::carrier_without_route(&label(report.kind, name), route),
             (None, Some(why)) if !is_ahead => reasons::driver_target_failing(name, why),
             _ => continue,

@@ -235,6 +235,7 @@ impl<'a> Inspector<'a> {
                 if healthy {
                     all.extend(self.survey.paths(target));
                 }
+                all.extend(self.survey.gateways_ready(target));
                 all.extend(self.survey.carriers(target).filter_map(|it| self.carrier(group, &it)));
                 all.extend(
                     target.wiring.routes.iter().filter_map(|it| self.route(group, target, it)),
@@ -534,7 +535,7 @@ impl<'a> Inspector<'a> {
             let advice = "check its log and its token; if it is gone for good: `biplane gateway remove NAME`";
             return Some(Finding::no(topic, reasons::path_silent(&path), advice).quiet_if(true));
         }
-        if let Some(why) = carrier.report.and_then(|report| report.fault.as_ref()) {
+        if let Some(why) = carrier.report.and_then(|report| report.target_fault()) {
             let advice = "repair the target, or correct it in driver.toml; `biplane driver --check driver.toml` tries it";
             return Some(
                 Finding::no(topic, reasons::driver_failing(&path, why), advice).quiet_if(true),

@@ -191,7 +191,7 @@ pub struct CarrierReport {
     /// why a driver rejected its changed `ca` or `token`. Only one target of a driver reports that.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub rejected_files: Option<String>,
-    /// Why a driver cannot write to its target.
+    /// Why a driver cannot write to its target, or why a gateway gets no certificate by ACME.
     #[serde(default)]
     pub fault: Option<String>,
     /// For a target with several servers, the epoch that all of them serve, or `0.0` if that is not
@@ -241,6 +241,11 @@ pub struct RequiredTarget {
 }
 
 impl CarrierReport {
+    /// Returns why a driver cannot write to its target.
+    pub(crate) fn target_fault(&self) -> Option<&String> {
+        self.fault.as_ref().filter(|_| self.kind != CarrierKind::Gateway)
+    }
+
     /// Returns an empty report from this sender.
     pub fn new(gateway: GatewayName, incarnation: Incarnation, kind: CarrierKind) -> Self {
         Self {
@@ -328,6 +333,9 @@ pub struct WayIn {
     pub host: String,
     /// The way in answers if one of these does.
     pub ports: Vec<u16>,
+    /// The name for which it must complete a TLS handshake, whatever its [`WayInCheck`] is.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub public_name: Option<String>,
 }
 
 /// How a controller checks a [`WayIn`].
@@ -352,6 +360,15 @@ pub enum WayInState {
     Failing(String),
     /// It has not answered for longer than a restart takes.
     Dead(String),
+}
+
+impl WayInState {
+    pub(super) const fn error(&self) -> Option<&String> {
+        match self {
+            Self::Open => None,
+            Self::Unreached(why) | Self::Failing(why) | Self::Dead(why) => Some(why),
+        }
+    }
 }
 
 /// The check result for one zone at one address of a secondary name server.

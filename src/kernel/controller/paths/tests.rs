@@ -74,6 +74,7 @@ fn gateway_reports(f: &mut Fixture, west: PathResult, users: &[(&str, UserCounts
         users: BTreeMap::new(),
         served: BTreeMap::new(),
         credential: None,
+        drained: BTreeMap::new(),
     };
     f.soft.gateways.on_report(&f.cx, &mut f.out, follows, Default::default());
     let upstreams = &f.cx.file.routes[&web()].upstream;
@@ -403,6 +404,7 @@ fn target_reports_hosts(
         users: BTreeMap::new(),
         served: BTreeMap::new(),
         credential: None,
+        drained: BTreeMap::new(),
     };
     f.soft.gateways.on_report(&f.cx, &mut f.out, follows, kind);
     f.pass(MS);

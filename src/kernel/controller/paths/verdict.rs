@@ -229,7 +229,7 @@ fn not_following(carrier: &Carrier<'_>, broken: bool) -> Finding {
     if carrier.silent {
         return Finding::unproven(topic, reasons::path_silent(&path), "");
     }
-    let text = match carrier.report.and_then(|report| report.fault.as_ref()) {
+    let text = match carrier.report.and_then(|report| report.target_fault()) {
         Some(why) => reasons::driver_failing(&path, why),
         None => reasons::path_behind(&path, &carrier.epoch),
     };

@@ -5,6 +5,7 @@
 //! other plane. So a controller that has lost its own network votes against neither.
 
 use std::collections::{BTreeMap, BTreeSet};
+use std::net::IpAddr;
 
 use biplane_model::{Collect as _, GroupName, PlaneName};
 
@@ -54,7 +55,8 @@ impl Survey<'_> {
     pub(crate) fn groups_with_way_in(&self) -> BTreeSet<&GroupName> {
         let routes = self.reports.last_reports().flat_map(|report| report.routes.keys());
         let carried = routes.filter_map(|name| Some(&self.config.routes.get(name)?.group));
-        carried.chain(self.wiring.address_checks().iter().map(|it| &it.group)).collect()
+        let checked = self.wiring.address_checks().iter().map(|it| &it.group);
+        carried.chain(checked).chain(&self.wiring.with_gateways).collect()
     }
 
     /// Returns the ways in of all groups, each once.
@@ -103,15 +105,59 @@ impl Survey<'_> {
 
     fn entrances(&self, target: Target<'_>) -> Vec<Entrance> {
         let hosts = target.wiring.addresses.get(target.plane).into_iter().flatten();
-        hosts.filter_map(|host| self.entrance(target, host)).collect()
+        let gateways =
+            self.gateway_addresses(target).iter().map(|ip| self.gateway_entrance(target, ip));
+        hosts.filter_map(|host| self.entrance(target, host)).chain(gateways).collect()
+    }
+
+    /// Returns the way in at an address of the group's `gateways`, also if no gateway reports from there.
+    pub(super) fn gateway_entrance(&self, target: Target<'_>, address: &IpAddr) -> Entrance {
+        let host = address.to_string();
+        let known = self.port_entrance(target, &host).filter(|it| it.listener == Listener::Gateway);
+        let entrance = known.unwrap_or_else(|| {
+            let both =
+                [target, target.reversed()].into_iter().flat_map(|it| self.gateway_addresses(it));
+            let mut ports = BTreeSet::new();
+            for other in both {
+                ports.extend(self.listeners_at(target, &other.to_string()).map(|(_, port)| port));
+            }
+            if ports.is_empty() {
+                ports.extend(WEB_PORTS);
+            }
+            let ports = ports.into_iter().take(limits::PORTS_CHECKED).collect();
+            Entrance {
+                way_in: WayIn { host, ports, public_name: None },
+                listener: Listener::Gateway,
+                check: WayInCheck::Handshake,
+            }
+        });
+        self.with_public_name(target, entrance)
+    }
+
+    fn with_public_name(&self, target: Target<'_>, mut entrance: Entrance) -> Entrance {
+        if let Some(public) =
+            self.config.groups.get(target.group).and_then(|it| it.public_name.as_ref())
+        {
+            entrance.way_in.ports = vec![public.port];
+            entrance.way_in.public_name = Some(public.host.clone());
+        }
+        entrance
     }
 
     /// Returns the way in at an address of the target plane, or `None` if it is left to the health
     /// checks.
     pub(super) fn entrance(&self, target: Target<'_>, host: &str) -> Option<Entrance> {
+        self.port_entrance(target, host).map(|it| self.with_public_name(target, it))
+    }
+
+    fn port_entrance(&self, target: Target<'_>, host: &str) -> Option<Entrance> {
         let Target { group, plane, other, wiring, .. } = target;
         let entrance = |ports, listener, check| {
-            Some(Entrance { way_in: WayIn { host: host.to_owned(), ports }, listener, check })
+            Some(Entrance {
+                way_in: WayIn { host: host.to_owned(), ports, public_name: None },
+                listener,
+                check,
+            })
         };
         let web_port = |host: &str| {
             let has = |port: &u16| self.listeners_at(target, host).any(|(_, at)| at == *port);
@@ -155,20 +201,18 @@ impl Survey<'_> {
         states.into_iter().any(|state| !matches!(state, WayInState::Unreached(_)))
     }
 
-    fn states_of<'s>(&'s self, way_in: &'s WayIn) -> impl Iterator<Item = &'s WayInState> {
+    pub(super) fn states_of<'s>(
+        &'s self,
+        way_in: &'s WayIn,
+    ) -> impl Iterator<Item = &'s WayInState> {
         self.controllers.iter().filter_map(|(_, report)| report.ways_in.get(way_in))
     }
 
     /// Returns an error if a majority of the controllers gets no answer at a way in. They must be
     /// able to reach the group at all: public addresses are often closed to them.
     pub(super) fn way_in_fault(&self, target: Target<'_>, way_in: &WayIn) -> Option<String> {
-        let fault = |state: &WayInState| match state {
-            WayInState::Open => None,
-            WayInState::Unreached(why) | WayInState::Failing(why) | WayInState::Dead(why) => {
-                Some(why.clone())
-            }
-        };
-        let faults: Vec<String> = self.states_of(way_in).filter_map(fault).collect();
+        let faults: Vec<String> =
+            self.states_of(way_in).filter_map(WayInState::error).cloned().collect();
         let counts = self.config.voting().reached(faults.len()) && self.reaches_a_way_in(target);
         faults.into_iter().next().filter(|_| counts)
     }

@@ -38,6 +38,8 @@ pub struct Wiring {
     groups: BTreeMap<GroupName, GroupWiring>,
     address_checks: Vec<AddressCheck>,
     host_names: BTreeSet<String>,
+    /// The groups that have `gateways`.
+    pub(super) with_gateways: Vec<GroupName>,
     pub(super) host_sites: HostSites,
 }
 
@@ -50,10 +52,15 @@ impl Wiring {
         for (name, route) in &config.routes {
             wiring.groups.entry(route.group.clone()).or_default().routes.push(name.clone());
         }
+        let with_gateways = config.groups.iter().filter(|(_, it)| !it.gateways.is_empty());
+        wiring.with_gateways = with_gateways.map(|(name, _)| name.clone()).collect();
         for (origin, zone) in &config.zones {
             for name in &zone.names {
                 let group = wiring.groups.entry(name.group.clone()).or_default();
                 group.zones.insert(origin.clone());
+                if name.all_gateways {
+                    continue;
+                }
                 let hosts = hosts_of(name);
                 for (plane, hosts) in &hosts {
                     group.addresses.entry(plane.clone()).or_default().extend(hosts.iter().cloned());

@@ -83,14 +83,16 @@ impl Driver<'_> {
                 }
             }
             State::Preparing => self.drive_preparing(switchover),
-            State::Done => self.hooks.run_after(self.cx, self.out, switchover),
+            State::Done | State::Undone | State::Overtaken => {
+                self.hooks.run_last(self.cx, self.out, switchover)
+            }
             State::Paused if mutants::active(Mutant::M75PausedGoesOn) => {
                 self.steps.advance(self.out, id, Event::Resume, Reason::default());
             }
             State::Stuck if self.cx.ledger.is_starting_late(&switchover.group) => {
                 let _ = self.route_if_started(switchover) || self.return_if_due(switchover);
             }
-            State::Paused | State::Undone | State::Stuck | State::Overtaken => {}
+            State::Paused | State::Stuck => {}
         }
     }
 
@@ -135,6 +137,7 @@ impl Driver<'_> {
             return self.fencing.wait_until(id, self.cx.now + limits::VERIFY_PAUSE);
         }
         match self.prechecks.judge(&self.cx.ledger, self.questions, switchover) {
+            Precheck::Passed(_) if event == Event::Fence && self.waits_for_users(switchover) => {}
             Precheck::Passed(round) => {
                 self.steps.advance_with(self.out, id, event, Some(round), None, Reason::default());
             }

@@ -56,11 +56,16 @@ impl RunningHooks {
         self.by_switchover.len()
     }
 
-    /// Runs the `after` hook if it is due. It cannot affect the switchover, so it is tried a few
+    /// Runs `after` or `undo` if it is due. It cannot affect the switchover, so it is tried a few
     /// times and then only reported as failed.
-    pub(crate) fn run_after(&mut self, cx: &Context, out: &mut Sink, switchover: &Arc<Switchover>) {
-        if wants_after(&cx.ledger, switchover) {
-            self.run(cx, out, switchover, Hook::After, None);
+    pub(crate) fn run_last(&mut self, cx: &Context, out: &mut Sink, switchover: &Arc<Switchover>) {
+        // An aborted switchover's `before` may still run, and `undo` must come after it.
+        let is_preparing = !switchover.handover.hooks.contains_key(&Hook::Before)
+            && self.by_switchover.get(&switchover.id).is_some_and(|it| it.hook == Hook::Before);
+        match last_hook(&cx.ledger, switchover) {
+            Some(Hook::Undo) if is_preparing => {}
+            Some(hook) => self.run(cx, out, switchover, hook, None),
+            None => {}
         }
     }
 
@@ -176,12 +181,13 @@ impl RunningHooks {
                 State::Preparing => Some(Hook::Before),
                 State::Fencing => Some(Hook::Replication),
                 State::Done => Some(Hook::After),
+                State::Undone | State::Overtaken => Some(Hook::Undo),
                 _ => None,
             };
             let hook = running.hook;
             let ended = hook != Hook::Replication && switchover.handover.hooks.contains_key(&hook);
             let goes_on = wanted == Some(hook) && !ended;
-            if goes_on {
+            if goes_on || switchover.is_undo_due() {
                 steps.wake(*id);
             }
             goes_on
@@ -200,7 +206,9 @@ impl RunningHooks {
         if !result.passed {
             running.failures = running.failures.saturating_add(1);
         }
-        let again = !result.passed && hook == Hook::After && running.failures < limits::HOOK_TRIES;
+        let again = !result.passed
+            && matches!(hook, Hook::After | Hook::Undo)
+            && running.failures < limits::HOOK_TRIES;
         if !result.passed {
             let text = format!("{id} hook `{hook}`: {}", result.text);
             let group = cx.ledger.switchovers().get(&id).map(|s| s.group.clone());
@@ -213,12 +221,13 @@ impl RunningHooks {
     }
 }
 
-/// Returns whether a finished switchover still has to run its `after` hook.
-pub(crate) fn wants_after(ledger: &Ledger, switchover: &Switchover) -> bool {
+/// Returns the hook that a finished switchover still has to run.
+pub(crate) fn last_hook(ledger: &Ledger, switchover: &Switchover) -> Option<Hook> {
     let last = ledger.groups().get(&switchover.group).and_then(|state| state.switchover);
-    switchover.handover.owes_after
-        && last == Some(switchover.id)
-        && ledger.hooks(switchover).is_some_and(|hooks| hooks.after.is_some())
+    let after =
+        (switchover.handover.owes_after && last == Some(switchover.id)).then_some(Hook::After);
+    let hook = after.or_else(|| switchover.is_undo_due().then_some(Hook::Undo))?;
+    ledger.hooks(switchover)?.get(hook).map(|_| hook)
 }
 
 fn no_such_hook(out: &mut Sink, id: SwitchoverId, hook: Hook, fence: Option<u64>) {

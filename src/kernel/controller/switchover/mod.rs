@@ -11,6 +11,7 @@ pub(super) mod losses;
 pub(super) mod plan;
 pub(super) mod precheck;
 pub(super) mod steps;
+mod user_hold;
 pub(super) mod verify;
 pub(super) mod wake;
 pub(crate) mod witnesses;

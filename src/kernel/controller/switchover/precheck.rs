@@ -10,7 +10,7 @@ use crate::controller::round::ask::Questions;
 use crate::controller::{Context, Sink, limits};
 use crate::health::Verdict;
 use crate::ledger::{Evidence, Ledger};
-use crate::switchover::{Kind, Switchover};
+use crate::switchover::{HoldStage, Kind, Switchover};
 
 /// The result of a switchover's precheck so far.
 pub(crate) enum Precheck {
@@ -31,6 +31,9 @@ pub(crate) struct Prechecks {
     /// When a switchover began to wait for its standby to catch up.
     #[serde(default)]
     behind: BTreeMap<SwitchoverId, Moment>,
+    /// The stages of each switchover's hold that this leader has proposed, and when it saw each begin.
+    #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
+    holds: BTreeMap<SwitchoverId, BTreeMap<HoldStage, Option<Moment>>>,
 }
 
 impl Prechecks {
@@ -41,7 +44,25 @@ impl Prechecks {
     pub(crate) fn forget(&mut self, id: SwitchoverId) {
         self.asked.remove(&id);
         self.unreachable.remove(&id);
+        self.holds.remove(&id);
         self.behind.remove(&id);
+    }
+
+    /// Returns whether this stage of the hold has yet to be proposed, and notes that it is.
+    pub(crate) fn proposes_hold(&mut self, id: SwitchoverId, stage: HoldStage) -> bool {
+        // The health votes may expire during the hold.
+        self.asked.remove(&id);
+        self.holds.entry(id).or_default().insert(stage, None).is_none()
+    }
+
+    pub(crate) fn hold_began(
+        &mut self,
+        cx: &Context,
+        id: SwitchoverId,
+        stage: HoldStage,
+    ) -> Moment {
+        self.asked.remove(&id);
+        *self.holds.entry(id).or_default().entry(stage).or_default().get_or_insert(cx.now)
     }
 
     /// Notes that the standby has not caught up, and returns for how long that has been so.

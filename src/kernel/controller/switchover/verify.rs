@@ -634,6 +634,7 @@ mod tests {
             users: BTreeMap::new(),
             served: BTreeMap::new(),
             credential: None,
+            drained: BTreeMap::new(),
         };
         f.soft.gateways.on_report(&f.cx, &mut f.out, follows, kind);
         let report = CarrierReport {

@@ -6,4 +6,5 @@ pub(super) mod errors;
 pub(super) mod outages;
 pub(super) mod records;
 pub(super) mod slow;
+pub(super) mod vanished;
 pub(super) mod way_in;

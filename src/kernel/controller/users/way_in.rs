@@ -4,7 +4,7 @@ use std::collections::BTreeSet;
 
 use crate::controller::paths::survey::Survey;
 use crate::controller::{Context, Sink};
-use crate::ledger::{Command, DeadWayIn, SITES_SINCE};
+use crate::ledger::{Command, DeadWayIn, SITES_SINCE, Withdrawal};
 
 /// Proposes the votes on each group for which they make another finding than the logged one.
 pub(crate) fn propose_ways_in(cx: &Context, out: &mut Sink, survey: &Survey<'_>) {
@@ -26,6 +26,17 @@ pub(crate) fn propose_ways_in(cx: &Context, out: &mut Sink, survey: &Survey<'_>)
         let (votes, finding) = found.next().unzip();
         if finding.as_ref().map(gist) != ledger.dead_way_in(group).map(gist) {
             out.propose(Command::WayIn { group: group.clone(), votes });
+        }
+    }
+}
+
+/// Proposes the withdrawn gateways of each group for which they differ from the logged ones.
+pub(crate) fn propose_withdrawals(cx: &Context, out: &mut Sink, survey: &Survey<'_>) {
+    let gist = |it: &Withdrawal| (it.address, it.stops());
+    for group in survey.groups_with_gateways() {
+        let addresses = survey.withdrawals(group);
+        if !addresses.iter().map(gist).eq(cx.ledger.withdrawn(group).iter().map(gist)) {
+            out.propose(Command::Withdraw { group: group.clone(), addresses });
         }
     }
 }

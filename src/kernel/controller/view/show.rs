@@ -506,6 +506,7 @@ impl View {
         let drill = self.ledger.site_drill().filter(|it| it.kind == SiteDrillKind::Isolation);
         let isolation =
             drill.and_then(|it| it.cut).map(|cut| Isolation { round: cut.made.map(|_| cut.round) });
+        let holds = self.ledger.holds_for_moves();
         for (name, settings) in &config.routes {
             let (Some(route), Some(group), Some(state)) = (
                 self.routes.get(&settings.group),
@@ -538,6 +539,9 @@ impl View {
                 exclusive: self.ledger.tenure(&settings.group).is_some(),
                 proxy_protocol: settings.proxy_protocol,
                 former_groups: state.former_names.clone(),
+                hold: (holds.get(&settings.group).copied())
+                    .or_else(|| self.ledger.hold_for_stop(&settings.group)),
+                gateways: self.ledger.working_gateways(&settings.group),
             };
             table.routes.insert(name.clone(), entry);
         }

@@ -82,6 +82,8 @@ pub(crate) fn author(command: &Command) -> Option<(RequestKey, &str)> {
         | Command::Impact { .. }
         | Command::TrialFailed { .. }
         | Command::WayIn { .. }
+        | Command::Withdraw { .. }
+        | Command::HoldUsers { .. }
         | Command::Relieve(_)
         | Command::Standby(_)
         | Command::Lost { .. }

@@ -95,6 +95,8 @@ named! {
         UsersFail = "users-fail",
         /// One kind has more alarms than the limit allows to list.
         More = "more",
+        /// A certificate that a gateway gives to users has expired, or does so within days.
+        PublicCertificate = "public-certificate",
     }
 }
 
@@ -142,6 +144,7 @@ impl AlarmKind {
                 | Self::PathBroken
                 | Self::SiteLost
                 | Self::UsersFail
+                | Self::PublicCertificate
         )
     }
 
@@ -151,6 +154,7 @@ impl AlarmKind {
             Self::Failover | Self::Check | Self::DnsBehind | Self::Ahead => WATCHED_SINCE,
             Self::Backup | Self::Restore | Self::OldController | Self::Upgrade => RESTORE_SINCE,
             Self::Database => DATABASES_SINCE,
+            Self::PublicCertificate => crate::ledger::ARBITER_SINCE,
             Self::UsersFail => crate::ledger::SERVED_SINCE,
             Self::Comparison => INSIGHT_SINCE,
             Self::Duplicate | Self::Storage | Self::OutdatedFile => crate::ledger::OPERATIONS_SINCE,

@@ -20,11 +20,15 @@ impl Ledger {
         Some(reasons::database_not_writing(&settings.name, plane, &server.note))
     }
 
-    /// Describes a failed database that may be why the group's users have been failing for this long. The
-    /// configuration does not say who uses a database, so only those of other teams are left out.
+    /// Describes a failed database that may be why the group's users have been failing for this long.
+    /// Without `needs`, it may use any but those of other teams.
     pub fn failed_database(&self, group: &GroupName, failing: Duration) -> Option<Reason> {
         let config = self.config()?;
+        let settings = config.groups.get(group)?;
         let may_be_used = |it: &&GroupName| {
+            if !settings.needs.is_empty() {
+                return settings.needed().any(|needed| needed == *it);
+            }
             config.team_of(it).is_none_or(|team| config.team_of(group) == Some(team))
         };
         self.tenures().keys().filter(may_be_used).find_map(|it| self.fault_of_database(it, failing))

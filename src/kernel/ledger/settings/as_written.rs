@@ -344,6 +344,9 @@ fn group(group: &Group) -> Value {
         database,
         follows,
         team,
+        needs,
+        gateways,
+        public_name,
     } = group;
     let out_when = match out_when {
         OutWhen::AnyCritical => json!("any_critical"),
@@ -375,6 +378,9 @@ fn group(group: &Group) -> Value {
     put(&mut words, "renamed_from", renamed_from.as_ref().map(|name| json!(name)));
     put(&mut words, "follows", follows.as_ref().map(|name| json!(name)));
     put(&mut words, "team", team.as_ref().map(|name| json!(name)));
+    put(&mut words, "needs", (!needs.is_empty()).then(|| json!(needs)));
+    put(&mut words, "gateways", (!gateways.is_empty()).then(|| json!(gateways)));
+    put(&mut words, "public_name", public_name.as_ref().map(|it| json!(it.authority(true))));
     words
 }
 
@@ -415,7 +421,7 @@ fn when(when: &ScheduleSpec) -> Value {
 }
 
 fn hooks(hooks: &Hooks) -> Option<Value> {
-    let Hooks { before, after, wake, replication: _ } = hooks;
+    let Hooks { before, after, wake, undo, replication: _ } = hooks;
     if before.is_none() && after.is_none() && wake.is_none() {
         return None;
     }
@@ -426,6 +432,10 @@ fn hooks(hooks: &Hooks) -> Option<Value> {
     }
     if let Some(HookProgram { program, timeout }) = after {
         put(&mut words, "after", Some(json!(program)));
+        put(&mut words, "after_timeout", Some(span(*timeout)));
+    }
+    if let Some(HookProgram { program, timeout }) = undo {
+        put(&mut words, "undo", Some(json!(program)));
         put(&mut words, "after_timeout", Some(span(*timeout)));
     }
     if let Some(Wake { program: HookProgram { program, timeout }, within }) = wake {

@@ -1,6 +1,7 @@
 //! The validated cluster file: the settings that all controllers share through the log.
 
 use std::collections::{BTreeMap, BTreeSet};
+use std::net::IpAddr;
 use std::time::Duration;
 
 use biplane_model::{
@@ -142,6 +143,23 @@ pub struct Group {
     /// The team that owns the group. Since ruleset 13.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub team: Option<TeamName>,
+    /// The exclusive groups, such as databases, without which this one cannot answer. Since ruleset 14.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub needs: Vec<GroupName>,
+    /// The public addresses of the gateways at each plane's site. Users may reach the group at any of
+    /// them. Since ruleset 14.
+    #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
+    pub gateways: BTreeMap<PlaneName, Vec<IpAddr>>,
+    /// The name and port at which users expect TLS. Since ruleset 14.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub public_name: Option<Endpoint>,
+}
+
+impl Group {
+    /// Returns the groups that this one needs or follows.
+    pub(crate) fn needed(&self) -> impl Iterator<Item = &GroupName> {
+        self.needs.iter().chain(&self.follows)
+    }
 }
 
 /// A gateway route: the group that it follows, and its upstream address on each plane.

@@ -21,10 +21,10 @@ use crate::health::{Check, Require, Service};
 use crate::lease::{Database, Enforcement, Exclusive, Rejoin, Terms};
 use crate::ledger::alarm::format::Format;
 use crate::ledger::since::{
-    ALARMS_SINCE, CHATS_SINCE, DATABASES_SINCE, DRILLS_SINCE, EVIDENCE_SINCE, INSIGHT_SINCE,
-    KEEP_ALIVE_SINCE, KINDS_SINCE, LEASES_SINCE, MONTHS_SINCE, SAFE_CHANGES_SINCE, SERVERS_SINCE,
-    SITES_SINCE, SPLITS_SINCE, STANDBY_SINCE, TEAMS_SINCE, USERS_SINCE, WAKE_SINCE, WATCHED_SINCE,
-    WITNESS_SINCE,
+    ALARMS_SINCE, ARBITER_SINCE, CHATS_SINCE, DATABASES_SINCE, DRILLS_SINCE, EVIDENCE_SINCE,
+    INSIGHT_SINCE, KEEP_ALIVE_SINCE, KINDS_SINCE, LEASES_SINCE, MONTHS_SINCE, SAFE_CHANGES_SINCE,
+    SERVERS_SINCE, SITES_SINCE, SPLITS_SINCE, STANDBY_SINCE, TEAMS_SINCE, USERS_SINCE, WAKE_SINCE,
+    WATCHED_SINCE, WITNESS_SINCE,
 };
 use crate::policy::{
     ASK_EXPIRES, Budget, Demand, FlapLimit, Mode, OutWhen, Policy, Rule, WhenBothDown, WhenSlow,
@@ -178,6 +178,9 @@ fields! {
         database: database.ruleset(),
         follows: since(DATABASES_SINCE, follows.is_some()),
         team: since(TEAMS_SINCE, team.is_some()),
+        needs: since(ARBITER_SINCE, !needs.is_empty()),
+        gateways: since(ARBITER_SINCE, !gateways.is_empty()),
+        public_name: since(ARBITER_SINCE, public_name.is_some()),
     }
     Policy {
         mode: mode.ruleset(),
@@ -223,6 +226,7 @@ fields! {
         after: after.ruleset(),
         replication: replication.ruleset(),
         wake: wake.ruleset(),
+        undo: since(ARBITER_SINCE, undo.is_some()),
     }
     HookProgram {
         program: LEASES_SINCE,
@@ -289,6 +293,7 @@ fields! {
         group: ORIGINAL,
         addresses: ORIGINAL,
         aliases: since(WATCHED_SINCE, !aliases.is_empty()),
+        all_gateways: since(ARBITER_SINCE, *all_gateways),
     }
     Fixed {
         ttl: ORIGINAL,

@@ -79,6 +79,9 @@ pub(crate) fn begin_switchover(
         && old.state.next(Event::Overtake).is_ok()
     {
         let old = Arc::make_mut(old);
+        if old.handover.held_users.is_some() {
+            ledger.routing.revise(entry.index);
+        }
         old.advance(Event::Overtake, now, wall, entry.term)
             .expect("the table was asked just above");
         old.outcome = form.of(reasons::overtaken_by(&id));
@@ -281,7 +284,7 @@ pub(super) fn take_step(
     note_verification(ledger, id, event, verification);
     let catching_up = ledger.catching_up(group);
     record_step(ledger, &switchover, event, entry.term);
-    if ledger.catching_up(group) != catching_up {
+    if ledger.catching_up(group) != catching_up || switchover.handover.held_users.is_some() {
         ledger.routing.revise(entry.index);
     }
     if event == Event::Resume {
@@ -321,9 +324,12 @@ fn record_step(ledger: &mut Ledger, switchover: &Switchover, event: Event, term:
     let done = matches!(event, Event::Verified | Event::Accept);
     let after = ledger.hooks(switchover).is_some_and(|hooks| hooks.after.is_some())
         && !(mutants::active(Mutant::M87AfterNotQueued) && switchover.kind == Kind::Automatic);
+    let prepares =
+        event == Event::Prepare && ledger.hooks(switchover).is_some_and(|it| it.undo.is_some());
     ledger.switchovers.change(switchover.id, |s| {
         s.advance(event, now, wall, term).expect("the table was asked before the step");
         s.handover.owes_after = done && after;
+        s.handover.owes_undo = !done && (prepares || s.handover.owes_undo);
     });
     if done {
         end_outage(ledger, &switchover.group);

@@ -81,6 +81,7 @@ pub(crate) fn hook_ended(
     ledger.switchovers.change(id, |s| {
         s.handover.hooks.insert(hook, note);
         s.handover.owes_after &= hook != Hook::After;
+        s.handover.owes_undo &= hook != Hook::Undo;
     });
     entry.applied.push(Applied::Switchover(id));
     if !passed && hook != Hook::Replication {
@@ -122,6 +123,7 @@ fn takes_receipt(
             state == State::Fencing && fence.is_some_and(|fence| receipt.fence == Some(fence.index))
         }
         Hook::After => state == State::Done && switchover.handover.owes_after,
+        Hook::Undo => switchover.is_undo_due(),
         Hook::Wake => false,
     };
     if in_place { Ok(()) } else { Err(RefusalReason::NotNow(state)) }

@@ -20,4 +20,5 @@ pub(super) mod restore;
 pub(super) mod sleep;
 pub(super) mod state;
 pub(super) mod step;
+pub(super) mod user_hold;
 pub(super) mod wake;

@@ -15,12 +15,17 @@ pub(crate) fn end_switchovers(ledger: &mut Ledger) {
     let wall = ledger.wall;
     let term = ledger.term;
     let open = |it: &Switchover| !it.state.ended() || it.state == State::Stuck;
-    let all = ledger.switchovers().values().filter(|it| open(it) || it.handover.owes_after);
+    let all = ledger
+        .switchovers()
+        .values()
+        .filter(|it| open(it) || it.handover.owes_after || it.handover.owes_undo);
     let ids: Vec<SwitchoverId> = all.map(|it| it.id).collect();
     let outcome = ledger.form().of(reasons::ended_by_restore());
     for id in ids {
         ledger.switchovers.change(id, |it| {
             it.handover.owes_after = false;
+            it.handover.owes_undo = false;
+            it.handover.held_users = None;
             if open(it) {
                 (it.state, it.stuck_in, it.outcome) = (State::Overtaken, None, outcome.clone());
                 it.note(Step::Overtaken.as_str(), now, wall, term);

@@ -164,6 +164,7 @@ fn carry(trio: &mut Trio, good: u64, bad: u64) {
             users: BTreeMap::new(),
             served: BTreeMap::new(),
             credential: None,
+            drained: BTreeMap::new(),
         };
         trio.feed(MemberId(1), Input::Gateway(report));
         trio.run(SECOND / 2);

@@ -42,6 +42,7 @@ impl Trio {
             users: BTreeMap::new(),
             served: BTreeMap::new(),
             credential: None,
+            drained: BTreeMap::new(),
         };
         self.all_hear(&report);
     }

@@ -442,3 +442,23 @@ fn excessive_or_unmeasurable_lag_raises_alarm() {
     run(&mut trio, 30);
     assert!(!has_alarm(&trio, "replication lag of shop is unknown"));
 }
+
+#[test]
+fn undo_hook_runs_once_for_a_prepared_switchover_that_is_not_done() {
+    let mut cluster = hooked(settings::cluster(Mode::Ask), false);
+    for group in cluster.groups.values_mut() {
+        group.hooks.undo = group.hooks.after.clone();
+    }
+    let mut trio = Trio::of(cluster);
+    trio.run_until("the configuration", Trio::configured);
+    trio.run(secs(2));
+    for (before, last) in
+        [(Err("exit status 3".to_owned()), Hook::Undo), (Ok(String::new()), Hook::After)]
+    {
+        trio.hook_results.insert(Hook::Before, before);
+        start_switch(&mut trio, "west", SwitchKind::Planned);
+        trio.run_until("the last hook", |t| hook(&newest(t), last).is_some());
+        trio.run(secs(5));
+        assert_eq!(trio.ran.take(), [Hook::Before, last]);
+    }
+}

@@ -94,6 +94,7 @@ fn gateway_beyond_table_limit_is_not_stored() {
             users: BTreeMap::new(),
             served: BTreeMap::new(),
             credential: None,
+            drained: BTreeMap::new(),
         };
         controller.handle(now, Input::Gateway(report));
     }

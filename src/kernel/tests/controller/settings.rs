@@ -138,6 +138,9 @@ fn shop(mode: Mode, web: ServiceName) -> Group {
         follows: None,
         team: None,
         shared: Vec::new(),
+        needs: Vec::new(),
+        gateways: BTreeMap::new(),
+        public_name: None,
     }
 }
 
@@ -163,6 +166,7 @@ fn zone() -> ZoneSettings {
                 (plane("west"), address("10.0.0.2")),
             ]),
             aliases: BTreeMap::new(),
+            all_gateways: false,
         }],
         fixed: Fixed::default(),
         cut_off: CutOff::ServeStale,
@@ -232,6 +236,7 @@ pub(crate) fn hooked(mut cluster: Cluster, replication: bool) -> Cluster {
         before: Some(program()),
         after: Some(program()),
         replication: replication.then(lag),
+        undo: None,
     };
     cluster
 }

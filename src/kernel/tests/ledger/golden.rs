@@ -283,6 +283,7 @@ fn later_stories(mut each: impl FnMut(&str, Vec<u8>)) {
     trials::story_of_trials(&mut each);
     wakings::story_of_wakings(&mut each);
     ways_in::story_of_ways_in(&mut each);
+    ways_in::story_of_all_gateways(&mut each);
     standby::story_of_site_drills(&mut each);
     databases::story_of_failed_restart(&mut each);
 }
@@ -332,6 +333,8 @@ fn there_is_a_golden_file_for_each_command() {
         Command::Lag { .. } => "lag",
         Command::UsersFail { .. } => "users-fail",
         Command::WayIn { .. } => "way-in",
+        Command::Withdraw { .. } => "withdraw",
+        Command::HoldUsers { .. } => "hold-users",
         Command::Impact { .. } => "impact",
         Command::TrialFailed { .. } => "trial-failed",
         Command::Relieve(_) => "relieve",
@@ -368,7 +371,7 @@ fn there_is_a_golden_file_for_each_command() {
     story_4(&mut each);
     later_stories(&mut each);
     let reported: BTreeSet<&str> = all.iter().map(|(_, command)| name(command)).collect();
-    assert_eq!(reported.len(), 65);
+    assert_eq!(reported.len(), 67);
     for (file, command) in all {
         assert!(file.starts_with(name(&command)), "{file}");
     }

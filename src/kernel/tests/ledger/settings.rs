@@ -35,6 +35,9 @@ pub(super) fn settings(services: &[&str]) -> Group {
         follows: None,
         team: None,
         shared: Vec::new(),
+        needs: Vec::new(),
+        gateways: BTreeMap::new(),
+        public_name: None,
     }
 }
 
@@ -60,6 +63,7 @@ pub(super) fn zone(name: &str) -> (String, ZoneSettings) {
                 .map(|(at, text)| (plane(at), address(text)))
                 .into(),
             aliases: BTreeMap::new(),
+            all_gateways: false,
         }],
         fixed: Fixed::default(),
         cut_off: CutOff::ServeStale,

@@ -1,6 +1,7 @@
 //! Tests of the finding that a plane's way in is dead, which ruleset 13 adds.
 
 use biplane_kernel::policy::Hold;
+use biplane_kernel::switchover::HoldStage;
 
 use super::golden::golden;
 use super::users::decide;
@@ -43,6 +44,41 @@ pub(super) fn story_of_ways_in(mut each: impl FnMut(&str, Vec<u8>)) {
     let snapshot = golden("snapshot-13.json", &book.ledger.to_bytes());
     assert_eq!(snapshot, book.ledger.to_bytes());
     assert_eq!(Ledger::from_bytes(&snapshot), Ok(book.ledger));
+}
+
+pub(super) fn story_of_all_gateways(mut each: impl FnMut(&str, Vec<u8>)) {
+    let [east, west] = [10, 20].map(|last| std::net::IpAddr::from([192, 0, 2, last]));
+    let mut cluster = cluster();
+    cluster.groups.get_mut(&group("shop")).unwrap().gateways =
+        [(plane("east"), vec![east]), (plane("west"), vec![west])].into();
+    let mut book = TestLedger::empty();
+    book.log(vec![
+        Command::Raise { ruleset: ARBITER_SINCE },
+        Command::Configure(Box::new(cluster)),
+    ]);
+    book.all_report("web=uu imap=uu");
+    let cause = WithdrawalCause::Dead {
+        controllers: [2, 3].map(MemberId).into(),
+        why: "refused".to_owned(),
+    };
+    let addresses = vec![
+        Withdrawal { address: east, cause },
+        Withdrawal { address: west, cause: WithdrawalCause::Stops },
+    ];
+    let bytes = golden(
+        "withdraw.json",
+        &book.entry(vec![Command::Withdraw { group: group("shop"), addresses }]),
+    );
+    book.log_bytes(&bytes);
+    each("withdraw", bytes);
+    assert_eq!(book.ledger.working_gateways(&group("shop")), [west], "the last one stays");
+
+    book.switch(Kind::Planned, "shop", "west");
+    let hold = Command::HoldUsers { switchover: book.last("shop").unwrap(), stage: HoldStage::Own };
+    let bytes = golden("hold-users.json", &book.entry(vec![hold]));
+    book.log_bytes(&bytes);
+    each("hold-users", bytes);
+    assert_eq!(Ledger::from_bytes(&book.ledger.to_bytes()), Ok(book.ledger));
 }
 
 #[test]

@@ -23,7 +23,13 @@ fn route(to: &str, counter: u64) -> Route {
 fn routed_name(name: &str, of: &str, east: &[&str], west: &[&str]) -> ZoneName {
     let parse = |all: &[&str]| all.iter().map(|text| text.parse().unwrap()).collect();
     let addresses = [(plane("east"), parse(east)), (plane("west"), parse(west))].into();
-    ZoneName { name: name.into(), group: group(of), addresses, aliases: BTreeMap::new() }
+    ZoneName {
+        name: name.into(),
+        group: group(of),
+        addresses,
+        aliases: BTreeMap::new(),
+        all_gateways: false,
+    }
 }
 
 fn settings(names: Vec<ZoneName>) -> ZoneSettings {

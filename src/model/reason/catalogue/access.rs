@@ -25,6 +25,11 @@ catalogue! {
     maybe_same_person(ask) =
         "request {ask} and this approval may come from one person: a single sign-on login pairs only with another \
          login from the same provider";
+    public_certificate_ending(user, file, until) =
+        "clients will refuse the certificate of {user} from {until:time}: renew {file} now";
+    public_certificate_expired(user, file, until) =
+        "the certificate of {user} has expired ({until:time}): renew {file}; the process loads it within seconds";
+    public_certificate_not_renewed(name, why) = "gateway {name} gets no new certificate: {why}";
     token_created(name, role, by) = "token of {name} made, {role}, by {by}"
         => "token {name} created with role {role}, by {by}";
     token_dropped(name, expired, for_whom) =

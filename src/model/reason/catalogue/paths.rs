@@ -33,6 +33,10 @@ catalogue! {
          users arrive: {broken}][; {stuck}][; {unfinished}]; `biplane status` shows all"
         => "the routes of {count} groups have moved from {way}, {verified} of them verified[; not verified: {unverified}][; not all \
          users are served: {broken}][; {stuck}][; {unfinished}]; `biplane status` shows all";
+    gateway_address_fails(address, why) = "the gateway at {address} fails the controllers' check: {why}";
+    gateway_address_returned(address) = "the gateway at {address} is no longer withdrawn from DNS";
+    gateway_address_stops() = "it was told to stop";
+    gateway_address_withdrawn(address, why) = "the gateway at {address} is withdrawn from DNS: {why}";
     gateway_unreported(name, address) =
         "gateway {name} has signed off, but {address} accepts users again, and no gateway reports for it";
     group_not_carried(group) = "no DNS name, gateway or driver carries {group}";
@@ -72,6 +76,8 @@ catalogue! {
     site_unknown(path, site) = "the site of {path} is unknown, so it may be lost with site {site}";
     standby_lags(plane, lag_ms, max_ms) = "{plane} is {lag_ms:lag} behind, and max_lag is {max_ms:span}";
     standby_service_stopped(path, plane) = "{path} cannot check {plane} while the service is stopped or fenced there";
+    traffic_vanished(group, plane, requests) =
+        "no request for {group} has reached a gateway for 30 s, soon after its move to {plane}; the minute before the move had {requests}. Open the site as a user, and check its DNS answer and its certificate";
     users_cut_off(group, plane, why) = "not all users of {group} reach {plane}, its active plane: {why:clauses}; `biplane ready {group}` says what to do"
         => "a path to {plane}, the active plane of {group}, is broken: {why:clauses}; \
             `biplane ready {group}` says what to do";

@@ -150,6 +150,7 @@ fn requests_hints_and_gateways_are_refused_when_there_are_too_many() {
         users: BTreeMap::new(),
         served: BTreeMap::new(),
         credential: None,
+        drained: BTreeMap::new(),
     };
     let reports = (0..2 * GATEWAY_INPUTS).filter(|i| inbox.gateway(report(*i))).count();
     assert_eq!(reports, GATEWAY_INPUTS);
@@ -169,6 +170,7 @@ fn reports_of_two_processes_with_one_name_are_both_delivered() {
         users: BTreeMap::new(),
         served: BTreeMap::new(),
         credential: None,
+        drained: BTreeMap::new(),
     };
     assert!(inbox.gateway(report(1)) && inbox.gateway(report(2)));
     assert_eq!(take(&inbox), Input::Gateway(report(1)));

@@ -9,6 +9,8 @@ use crate::controller::users::way_in::propose_ways_in;
 use crate::ledger::{Notify, NotifyKind};
 use crate::zone::NameServer;
 
+mod all_gateways;
+
 const SITES: [&str; 3] = ["east", "west", "third"];
 /// The addresses that DNS gives out for east and west. They are those of the planes' hosts.
 const WAYS_IN: [&str; 2] = ["10.0.0.1", "10.0.0.2"];
@@ -52,6 +54,7 @@ fn deliver(f: &mut Fixture, report: CarrierReport) {
         users: BTreeMap::new(),
         served: BTreeMap::new(),
         credential: None,
+        drained: BTreeMap::new(),
     };
     f.pass(MS);
     f.soft.gateways.on_report(&f.cx, &mut f.out, follows, report.kind);
@@ -81,7 +84,8 @@ fn controllers_find(f: &mut Fixture, findings: [&str; 3]) {
             'f' => WayInState::Failing("refused".into()),
             _ => WayInState::Dead("refused".into()),
         };
-        let ways = WAYS_IN.map(|host| WayIn { host: host.into(), ports: vec![443] });
+        let ways =
+            WAYS_IN.map(|host| WayIn { host: host.into(), ports: vec![443], public_name: None });
         let ways_in = ways.into_iter().zip(letters.chars().map(state)).collect();
         let report = Arc::new(ControllerReport { ways_in, ..ControllerReport::default() });
         f.soft.paths.on_controller(&f.cx, &mut f.out, MemberId(id), report);

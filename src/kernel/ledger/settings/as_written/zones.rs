@@ -9,8 +9,8 @@ pub(super) fn zone(zone: &ZoneSettings) -> Value {
     let ZoneSettings { ttl, soa, name_servers, names, fixed, cut_off, .. } = zone;
     let server = |s: &NameServer| (s.name.clone(), json!(s.addresses));
     let name = |name: &ZoneName| {
-        let ZoneName { name, group, addresses, aliases } = name;
-        let mut words = json!(addresses);
+        let ZoneName { name, group, addresses, aliases, all_gateways } = name;
+        let mut words = if *all_gateways { json!({}) } else { json!(addresses) };
         for (plane, target) in aliases {
             put(&mut words, plane.as_str(), Some(json!([absolute(target)])));
         }

@@ -1,0 +1,56 @@
+//! Tests of the hold for a planned move.
+
+use biplane_model::UserHold;
+use futures_util::FutureExt as _;
+
+use super::*;
+use crate::hold::Hold;
+
+const fn hold(for_ms: u64) -> Option<UserHold> {
+    Some(UserHold { id: 7, after_ms: 0, for_ms })
+}
+
+#[tokio::test]
+async fn running_request_finishes_and_a_new_one_waits_for_the_new_route() {
+    let Site { world, east, west: _west } = Site::start().await;
+    let (mut early, mut late) = (world.client().await, world.client().await);
+    east.set(Behaviour::Hang);
+    let running = tokio::spawn(async move { early.post().await });
+    until(|| east.requests() == 1).await;
+
+    world.publish_entry(1, "east", |entry| entry.hold = hold(10_000)).await;
+    let waiting = tokio::spawn(async move { late.post().await });
+    let drained = || world.gateway().report().drained.get("shop").copied();
+    tokio::time::sleep(Duration::from_millis(100)).await;
+    assert_eq!(drained(), None);
+    east.set(Behaviour::Status(200));
+    assert_eq!(running.await.unwrap(), "200 east");
+    until(|| drained() == Some(7)).await;
+
+    world.publish(2, "west", OnSwitch::Cut).await;
+    assert_eq!((waiting.await.unwrap().as_str(), drained()), ("200 west", None));
+}
+
+#[tokio::test]
+async fn hold_of_tcp_connections_ends_without_controllers() {
+    let east = Server::start("east", None).await;
+    let (world, began) = (World::start_with([east.address; 2], |_| {}), Instant::now());
+    world.publish_entry(1, "east", |entry| entry.hold = hold(300)).await;
+    assert_eq!(world.client().await.post().await, "200 east");
+    assert!(began.elapsed() >= Duration::from_millis(300));
+}
+
+#[tokio::test]
+async fn hold_refuses_at_its_limit_and_releases_late_arrivals_later() {
+    let held = Hold::default();
+    held.follow(hold(10_000));
+    tokio::time::sleep(Duration::from_millis(200)).await;
+    let mut waiting = Vec::from_iter((0..crate::limits::HELD).map(|_| Box::pin(held.pass())));
+    assert!(waiting.iter_mut().all(|it| it.now_or_never().is_none()));
+    assert!(matches!(held.pass().now_or_never(), Some(None)));
+
+    let released = Instant::now();
+    held.follow(None);
+    assert!(waiting.swap_remove(0).await.is_some());
+    assert!(released.elapsed() >= Duration::from_millis(100));
+}

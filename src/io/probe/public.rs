@@ -1,0 +1,45 @@
+//! A TLS handshake for a site's public name, as a user's client makes it.
+
+use std::sync::Arc;
+
+use biplane_net::identity::{Issuer, judge_as_client};
+use rustls::pki_types::{ServerName, UnixTime};
+use rustls::{AlertDescription, ClientConfig};
+use tokio::io::AsyncWriteExt as _;
+use tokio::net::TcpStream;
+use tokio_rustls::TlsConnector;
+
+use super::verify::AnyCertificate;
+
+/// Completes a handshake, and closes the connection. The caller limits the time.
+///
+/// # Errors
+/// Says why a user's client would fail.
+pub async fn public_handshake(stream: TcpStream, name: &str) -> Result<Issuer, String> {
+    let provider = Arc::new(rustls::crypto::ring::default_provider());
+    // The chain is judged afterwards, because an unknown issuer must not hide a wrong name.
+    let verifier = Arc::new(AnyCertificate::new(&provider));
+    let builder =
+        ClientConfig::builder_with_provider(provider).with_safe_default_protocol_versions();
+    let builder = builder.map_err(|error| error.to_string())?.dangerous();
+    // New settings have no session to resume, so the server presents its current certificate.
+    let config = builder.with_custom_certificate_verifier(verifier).with_no_client_auth();
+
+    let server = ServerName::try_from(name.to_owned()).map_err(|error| error.to_string())?;
+    let connected = TlsConnector::from(Arc::new(config)).connect(server.clone(), stream).await;
+    let mut stream =
+        connected.map_err(|error| match error.get_ref().and_then(|it| it.downcast_ref()) {
+            Some(rustls::Error::AlertReceived(
+                AlertDescription::AccessDenied | AlertDescription::UnrecognisedName,
+            )) => {
+                format!("it presents no certificate for {name}")
+            }
+            _ => format!("the TLS handshake fails: {error}"),
+        })?;
+    let _ = stream.shutdown().await;
+    judge_as_client(
+        stream.get_ref().1.peer_certificates().unwrap_or_default(),
+        &server,
+        UnixTime::now(),
+    )
+}

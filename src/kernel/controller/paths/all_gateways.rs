@@ -1,0 +1,143 @@
+//! Judges a group's `gateways`. Each serves either plane, so a dead one counts against neither: it
+//! is withdrawn from DNS.
+
+use std::net::IpAddr;
+
+use biplane_model::{GroupName, PlaneName, SiteName, reasons};
+
+use super::finding::Finding;
+use super::finding::ReadinessTopic::Address;
+use super::report::{ControllerReport, WayIn, WayInState};
+use super::survey::{Survey, Target};
+use crate::ledger::{Withdrawal, WithdrawalCause};
+
+const REPAIR: &str = "start the gateway at that address; if it runs, check its certificate, its `[[listen]]` and the firewalls in front of it";
+
+/// One address of `gateways`.
+struct PublicGateway<'a> {
+    address: IpAddr,
+    site: &'a SiteName,
+    way_in: WayIn,
+}
+
+impl Survey<'_> {
+    pub(crate) fn groups_with_gateways(&self) -> &[GroupName] {
+        &self.wiring.with_gateways
+    }
+
+    /// Returns the group's `gateways` at the target plane's site.
+    pub(super) fn gateway_addresses(&self, target: Target<'_>) -> &[IpAddr] {
+        let addresses =
+            self.config.groups.get(target.group).and_then(|it| it.gateways.get(target.plane));
+        addresses.map_or(&[], Vec::as_slice)
+    }
+
+    fn public_gateways(&self, group: &GroupName) -> Vec<PublicGateway<'_>> {
+        let mut all = Vec::new();
+        for plane in &self.config.planes {
+            let Some(target) = self.target(group, &plane.name) else { continue };
+            all.extend(self.gateway_addresses(target).iter().map(|address| PublicGateway {
+                address: *address,
+                site: &plane.site,
+                way_in: self.gateway_entrance(target, address).way_in,
+            }));
+        }
+        all
+    }
+
+    /// Returns the addresses that DNS should not give out.
+    pub(crate) fn withdrawals(&self, group: &GroupName) -> Vec<Withdrawal> {
+        let Some(target) = self.target(group, &self.config.planes[0].name) else {
+            return Vec::new();
+        };
+        let all = self.public_gateways(group);
+        let dead = all.iter().filter_map(|gateway| {
+            let votes = || {
+                self.controllers
+                    .iter()
+                    .filter_map(|(id, report)| Some((*id, vote_against(report, gateway, &all)?)))
+            };
+            let cause = WithdrawalCause::Dead {
+                why: votes().next()?.1.clone(),
+                controllers: votes().map(|(id, _)| id).collect(),
+            };
+            Some(Withdrawal { address: gateway.address, cause })
+        });
+        let has_signed_off = |it: &&PublicGateway<'_>| {
+            let mut there = self.listeners_at(target, &it.way_in.host).peekable();
+            there.peek().is_some() && there.all(|(it, _)| !self.gateways.contains_key(&it.gateway))
+        };
+        let stopping = all
+            .iter()
+            .filter(has_signed_off)
+            .map(|it| Withdrawal { address: it.address, cause: WithdrawalCause::Stops });
+        self.ledger.valid_withdrawals(group, dead.chain(stopping).collect())
+    }
+
+    /// Judges whether users can arrive at all. One working gateway is enough.
+    pub(super) fn gateway_paths(&self, target: Target<'_>) -> Vec<Finding> {
+        let all = self.public_gateways(target.group);
+        let faults: Option<Vec<_>> = all.iter().map(|it| self.gateway_fault(target, it)).collect();
+        faults.unwrap_or_default()
+    }
+
+    fn gateway_fault(&self, target: Target<'_>, gateway: &PublicGateway<'_>) -> Option<Finding> {
+        let why = self.way_in_fault(target, &gateway.way_in)?;
+        Some(Finding::no(
+            Address,
+            reasons::gateway_address_fails(&gateway.way_in.host, &why),
+            REPAIR,
+        ))
+    }
+
+    /// Judges each gateway, because any may be the only one that is left after the loss of a site.
+    pub(super) fn gateways_ready(&self, target: Target<'_>) -> Vec<Finding> {
+        let judge = |gateway: &PublicGateway<'_>| {
+            let PublicGateway { address, way_in, .. } = gateway;
+            if let Some(it) =
+                self.ledger.withdrawn(target.group).iter().find(|it| it.address == *address)
+            {
+                return Finding::no(Address, it.reason(), REPAIR);
+            }
+            let is_reached = |it: &PublicGateway<'_>| {
+                it.address.is_ipv4() == address.is_ipv4()
+                    && self.states_of(&it.way_in).any(|it| !matches!(it, WayInState::Unreached(_)))
+            };
+            if !self.public_gateways(target.group).iter().any(is_reached) {
+                let advice = "correct `gateways`, or let the controllers connect to them: otherwise a dead one stays in DNS";
+                let text = match self.states_of(way_in).find_map(WayInState::error) {
+                    Some(why) => reasons::gateway_address_fails(&way_in.host, why),
+                    None => reasons::address_not_checked(&way_in.host),
+                };
+                return Finding::unproven(Address, text, advice);
+            }
+            self.gateway_fault(target, gateway).unwrap_or_else(|| {
+                Finding::ok(Address, format!("DNS gives out the gateway at {address}"))
+            })
+        };
+        self.public_gateways(target.group)
+            .iter()
+            .map(|it| judge(it).at(Some(it.site.clone())))
+            .collect()
+    }
+
+    /// Returns whether every DNS address of the plane belongs to a gateway, so that gateways count all users.
+    pub(crate) fn users_pass_gateways(&self, group: &GroupName, plane: &PlaneName) -> bool {
+        self.target(group, plane).is_some_and(|target| {
+            let mut hosts = target.wiring.addresses.get(plane).into_iter().flatten();
+            hosts.all(|host| self.listeners_at(target, host).next().is_some())
+        })
+    }
+}
+
+/// Returns a controller's error for a gateway, if it reaches another one of that address family.
+/// Otherwise its own network may be at fault.
+fn vote_against<'a>(
+    report: &'a ControllerReport,
+    gateway: &PublicGateway<'_>,
+    all: &[PublicGateway<'_>],
+) -> Option<&'a String> {
+    let state = |it: &PublicGateway<'_>| report.ways_in.get(&it.way_in);
+    let mut family = all.iter().filter(|it| it.address.is_ipv4() == gateway.address.is_ipv4());
+    state(gateway)?.error().filter(|_| family.any(|it| state(it) == Some(&WayInState::Open)))
+}

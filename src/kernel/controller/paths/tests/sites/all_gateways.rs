@@ -1,0 +1,109 @@
+//! Tests of withdrawn gateways, and of the holds that gateways are told to make.
+
+use std::net::IpAddr;
+
+use biplane_model::{GroupName, ServiceName};
+
+use super::*;
+use crate::controller::publish_state::Publishing;
+use crate::controller::users::way_in::propose_withdrawals;
+
+fn with_all_gateways() -> Fixture {
+    let mut cluster = public_site();
+    let name = &mut cluster.zones.values_mut().next().unwrap().names[0];
+    name.all_gateways = true;
+    cluster.groups.get_mut(&shop()).unwrap().gateways = name.addresses.clone();
+    let mut f = Fixture::new(cluster);
+    gateway_at(&mut f, 0);
+    gateway_at(&mut f, 1);
+    f
+}
+
+/// Lets the leader act on the reports, and returns the planes whose addresses DNS gives out.
+fn answer(f: &mut Fixture) -> Vec<&'static str> {
+    let survey = Survey::new(&f.cx, &f.soft.paths, f.soft.gateways.shown()).unwrap();
+    propose_ways_in(&f.cx, &mut f.out, &survey);
+    propose_withdrawals(&f.cx, &mut f.out, &survey);
+    f.commit();
+    let mut publishing = Publishing::default();
+    publishing.on_configured();
+    publishing.render_zones(&f.cx.ledger);
+    let zone = f.cx.file.zones.values().next().unwrap();
+    let site = |ip: IpAddr| SITES[WAYS_IN.iter().position(|it| it.parse() == Ok(ip)).unwrap()];
+    publishing.zones()[&zone.origin].names[&zone.names[0].name]
+        .a
+        .iter()
+        .map(|ip| site((*ip).into()))
+        .collect()
+}
+
+#[test]
+fn gateway_is_withdrawn_by_a_majority_that_reaches_another_and_never_counts_against_a_plane() {
+    let mut f = with_all_gateways();
+    for (findings, expected) in [
+        (["oo", "oo", "do"], &["east", "west"][..]),
+        (["oo", "fo", "do"], &["west"]),
+        (["dd", "dd", "dd"], &["east", "west"]),
+        (["ou", "ou", "uu"], &["east"]),
+        (["oo", "oo", "oo"], &["east", "west"]),
+    ] {
+        let (before, serials) = (answer(&mut f), f.cx.ledger.serials().clone());
+        controllers_find(&mut f, findings);
+        assert_eq!(answer(&mut f), expected, "{findings:?}");
+        assert_eq!(*f.cx.ledger.serials() == serials, before == expected);
+        assert!(f.cx.ledger.dead_way_in(&shop()).is_none());
+        let is_broken = !survey(&f).broken_paths(&shop(), &plane("east")).is_empty();
+        assert_eq!(is_broken, findings[0] == "dd", "{findings:?}");
+        if expected.len() == 1 {
+            assert_objection(&f, "is withdrawn from DNS");
+        }
+    }
+}
+
+#[test]
+fn gateway_that_signs_off_is_withdrawn_while_it_still_answers_unless_it_is_the_last() {
+    let mut f = with_all_gateways();
+    let farewell = GatewayReport {
+        groups: BTreeMap::new(),
+        ..f.soft.gateways.last_reports()["east"].report.clone()
+    };
+    f.soft.gateways.on_report(&f.cx, &mut f.out, farewell, CarrierKind::Gateway);
+    controllers_find(&mut f, ["oo"; 3]);
+    assert_eq!(answer(&mut f), ["west"]);
+    controllers_find(&mut f, ["od"; 3]);
+    assert_eq!(answer(&mut f), ["east"]);
+}
+
+#[test]
+fn planned_move_holds_dependents_then_its_own_users_and_fences_when_they_have_drained() {
+    let (mut cluster, app) = (exclusive(), GroupName::new("app").unwrap());
+    let (mut settings, service) =
+        (shared().groups[&shop()].clone(), ServiceName::new("api").unwrap());
+    (settings.services, settings.needs) = (vec![service.clone()], vec![shop()]);
+    cluster.services.insert(service, cluster.services[&web()].clone());
+    cluster.groups.insert(app.clone(), settings);
+    let mut f = Fixture::new(Cluster { routes: routed(WEST).routes, ..cluster });
+    f.register();
+    gateway_at(&mut f, 0);
+    let mut report = f.soft.gateways.last_reports()["east"].report.clone();
+    report.groups.insert(app.clone(), epoch(&f));
+    f.switch(Kind::Planned, State::Prechecking);
+    f.vote([Up, Up]);
+
+    for (held, state) in [
+        (vec![&app], State::Prechecking),
+        (vec![&app, &shop()], State::Prechecking),
+        (vec![&app, &shop()], State::Fencing),
+    ] {
+        f.soft.gateways.on_report(&f.cx, &mut f.out, report.clone(), CarrierKind::Gateway);
+        let revision = f.cx.ledger.revision();
+        // Without a new report, a second turn changes nothing.
+        (0..2).for_each(|_| f.drive(&Default::default()));
+        let holds = f.cx.ledger.holds_for_moves();
+        assert_eq!((Vec::from_iter(holds.keys().copied()), f.switchover().state), (held, state));
+        assert!(f.cx.ledger.revision() > revision);
+        report.drained = holds.into_iter().map(|(group, it)| (group.clone(), it.id)).collect();
+    }
+    f.switch(Kind::Forced, State::Prechecking);
+    assert!(f.cx.ledger.holds_for_moves().is_empty(), "a replaced move holds nobody");
+}

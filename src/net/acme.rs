@@ -1,0 +1,194 @@
+//! Gets certificates from an ACME authority (RFC 8555), with the HTTP-01 challenge.
+
+use std::path::Path;
+use std::sync::Arc;
+use std::time::Duration;
+
+use base64::Engine as _;
+use base64::engine::general_purpose::URL_SAFE_NO_PAD;
+use biplane_model::Url;
+use bytes::Bytes;
+use futures_util::future::BoxFuture;
+use http_body_util::BodyExt as _;
+use hyper::header::CONTENT_TYPE;
+use instant_acme::{
+    Account, AuthorizationStatus, BodyWrapper, BytesResponse, ChallengeType, Error, HttpClient,
+    Identifier, Key, NewOrder, Order, OrderStatus, RetryPolicy,
+};
+use rcgen::{KeyPair, PKCS_ECDSA_P256_SHA256};
+use rustls::ClientConfig;
+use rustls::pki_types::PrivatePkcs8KeyDer;
+use sha2::{Digest as _, Sha256};
+use tokio::time::{Instant, timeout};
+
+use crate::headers::RequestHeaders;
+use crate::identity::{IdentityError, key};
+use crate::outbound::{Outbound, Request, ResponseLimits};
+
+const CONNECT: Duration = Duration::from_secs(10);
+const ORDER: Duration = Duration::from_secs(180);
+const POLLING: RetryPolicy = RetryPolicy::new().backoff(1.3).timeout(Duration::from_secs(80));
+const RESPONSE_BYTES: usize = 1 << 20;
+
+/// The key of an account. Gateways with the same key can answer each other's challenges.
+#[derive(Clone, PartialEq, Eq)]
+pub struct AccountKey {
+    pkcs8: Vec<u8>,
+    thumbprint: String,
+}
+
+impl std::fmt::Debug for AccountKey {
+    fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+        f.debug_struct("AccountKey").field("thumbprint", &self.thumbprint).finish_non_exhaustive()
+    }
+}
+
+/// The reason why the key of an account cannot be used.
+#[derive(Debug, thiserror::Error)]
+#[error(
+    "{0}. `acme` needs this key, and the same one on every gateway: copy it from another, or create the first with `openssl genpkey -algorithm EC -pkeyopt ec_paramgen_curve:P-256 -out acme.key`"
+)]
+pub struct AccountKeyError(String);
+
+impl AccountKey {
+    /// Returns a new key in PEM.
+    ///
+    /// # Errors
+    /// Fails if the system has no random numbers.
+    pub fn generate() -> Result<String, IdentityError> {
+        let pair = KeyPair::generate_for(&PKCS_ECDSA_P256_SHA256);
+        Ok(pair.map_err(|error| IdentityError::Issue(error.to_string()))?.serialize_pem())
+    }
+
+    /// # Errors
+    /// Fails unless the file has a P-256 key in PKCS #8.
+    pub fn read(path: &Path) -> Result<Self, AccountKeyError> {
+        let pkcs8 = key(path)
+            .map_err(|error| AccountKeyError(error.without_advice()))?
+            .secret_der()
+            .to_vec();
+        let pair = KeyPair::from_pkcs8_der_and_sign_algo(
+            &pkcs8.as_slice().into(),
+            &PKCS_ECDSA_P256_SHA256,
+        )
+        .map_err(|_| {
+            AccountKeyError(format!("{} is not a P-256 key in PKCS #8", path.display()))
+        })?;
+        // `instant_acme` reveals the thumbprint (RFC 7638) only after a request to the authority.
+        let (x, y) = pair.public_key_raw()[1..].split_at(32);
+        let [x, y] = [x, y].map(|it| URL_SAFE_NO_PAD.encode(it));
+        let jwk = format!(r#"{{"crv":"P-256","kty":"EC","x":"{x}","y":"{y}"}}"#);
+        Ok(Self { pkcs8, thumbprint: URL_SAFE_NO_PAD.encode(Sha256::digest(jwk)) })
+    }
+
+    /// Returns the response to a challenge.
+    pub fn authorization(&self, token: &str) -> String {
+        format!("{token}.{}", self.thumbprint)
+    }
+}
+
+/// The way to an authority.
+#[derive(Clone, Debug)]
+pub struct AcmeClient {
+    pub directory: String,
+    pub outbound: Outbound,
+    pub tls: Option<Arc<ClientConfig>>,
+}
+
+impl AcmeClient {
+    /// Returns a new key and its certificate chain, in PEM. This agrees to the authority's terms.
+    ///
+    /// # Errors
+    /// Returns the authority's own reason, if it gives one.
+    pub async fn order(&self, account: &AccountKey, name: &str) -> Result<String, String> {
+        let ordered = timeout(ORDER, self.try_order(account, name)).await;
+        ordered.unwrap_or(Err(Error::Timeout(None))).map_err(|error| match &error {
+            Error::Api(problem) if let Some(detail) = &problem.detail => {
+                format!("the authority says: {detail}")
+            }
+            Error::Json(_) => format!("{} does not answer as an ACME directory", self.directory),
+            other => other.to_string(),
+        })
+    }
+
+    async fn try_order(&self, account: &AccountKey, name: &str) -> Result<String, Error> {
+        let pkcs8 = PrivatePkcs8KeyDer::from(account.pkcs8.clone());
+        let key = (Key::from_pkcs8_der(pkcs8.clone_key())?, pkcs8.into());
+        let builder = Account::builder_with_http(Box::new(self.clone()));
+        let (account, _) = builder.create_from_key(key, self.directory.clone()).await?;
+        let mut order =
+            account.new_order(&NewOrder::new(&[Identifier::Dns(name.to_owned())])).await?;
+
+        let mut authorizations = order.authorizations();
+        while let Some(mut authorization) = authorizations.next().await.transpose()? {
+            if authorization.status == AuthorizationStatus::Pending {
+                let challenge = authorization.challenge(ChallengeType::Http01);
+                challenge.ok_or(Error::Unsupported("the HTTP-01 challenge"))?.set_ready().await?;
+            }
+        }
+        if order.poll_ready(&POLLING).await? != OrderStatus::Ready {
+            return Err(failed_challenge(&mut order)
+                .await
+                .unwrap_or_else(|| other("the authority has refused the order")));
+        }
+        let key = order.finalize().await?;
+        Ok(key + &order.poll_certificate(&POLLING).await?)
+    }
+
+    async fn send(
+        self,
+        request: hyper::Request<BodyWrapper<Bytes>>,
+    ) -> Result<BytesResponse, Error> {
+        let (head, body) = request.into_parts();
+        let url = Url::parse(&head.uri.to_string())
+            .map_err(|_| other("the authority has sent an invalid URL"))?;
+        let mut headers = RequestHeaders::default();
+        if let Some(kind) = head.headers.get(CONTENT_TYPE).and_then(|it| it.to_str().ok()) {
+            headers.put(CONTENT_TYPE.as_str(), kind).map_err(other)?;
+        }
+        let request = Request {
+            method: head.method,
+            url: &url,
+            target: &url.path,
+            user_agent: "biplane-gateway",
+            headers,
+            body: body.collect().await.map_err(other)?.to_bytes(),
+            tls: self.tls,
+            connect_by: Instant::now() + CONNECT,
+            limits: ResponseLimits::body(RESPONSE_BYTES),
+        };
+        let response = self
+            .outbound
+            .send(request)
+            .await
+            .map_err(|error| other(format!("{}: {error}", url.origin())))?;
+        let response = response.whole().map_err(other)?;
+        Ok(BytesResponse { parts: response.head, body: Box::new(Bytes::from(response.body)) })
+    }
+}
+
+impl HttpClient for AcmeClient {
+    fn request(
+        &self,
+        request: hyper::Request<BodyWrapper<Bytes>>,
+    ) -> BoxFuture<'static, Result<BytesResponse, Error>> {
+        Box::pin(self.clone().send(request))
+    }
+}
+
+/// Returns why an order is invalid, which only its challenge says.
+async fn failed_challenge(order: &mut Order) -> Option<Error> {
+    let mut authorizations = order.authorizations();
+    let mut authorization = authorizations.next().await?.ok()?;
+    let challenges = &authorization.refresh().await.ok()?.challenges;
+    challenges.iter().find_map(|it| it.error.clone()).map(Error::Api)
+}
+
+fn other(error: impl ToString) -> Error {
+    Error::Other(error.to_string().into())
+}
+
+/// Returns whether `instant_acme` can send a request there. It panics otherwise.
+pub fn is_uri(text: &str) -> bool {
+    text.parse::<hyper::Uri>().is_ok()
+}
