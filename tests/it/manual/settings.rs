@@ -37,7 +37,8 @@ const SNIPPETS: &[(&str, &str, &str)] = &[
     ("single-sign-on", "[oidc", "node"),
     ("teams", "[oidc", "node"),
     ("deployment", "[proxy]", "node"),
-    ("public-sites", "[[listen]]", "gateway"),
+    ("clients", "[[listen]]", "gateway"),
+    ("public-sites", "[acme]", "gateway"),
     ("public-sites", "[upstreams.", "gateway"),
     ("http-mode", "[upstreams.", "gateway"),
     ("health-checks", "[services.", "cluster"),
@@ -267,6 +268,10 @@ fn check_key(place: &str, key: &str, value: Value) -> Vec<Fault> {
     if place == "gateway/listen[]" {
         // Only in this mode does a listener accept all its keys.
         table.entry("mode").or_insert_with(|| "http".into());
+        if key == "http2" {
+            // This key also needs TLS.
+            table.insert("acme".to_owned(), vec!["www.example.com"].into());
+        }
     }
     let mut faults = check(place, table);
     faults.retain(|fault| fault.path.split('.').any(|part| part == key));
