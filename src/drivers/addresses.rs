@@ -200,7 +200,7 @@ mod tests {
         assert_eq!(name.of(&both, &both.plane), Ok(Destination::Ips(gateways.into())));
         assert_ne!(Addresses::default().of(&both, &both.plane), name.of(&both, &both.plane));
         // The stamp keeps a driver that has missed a withdrawal from undoing it.
-        assert_ne!(both.config(), Wanted { gateways: vec![gateways[0]], ..both.clone() }.config());
+        assert_ne!(both.config(), Wanted { gateways: vec![gateways[0]], ..both }.config());
     }
 
     #[test]

@@ -93,7 +93,7 @@ pub mod controller {
         UnreturnedStatus, UpgradeShown, UpgradeStatus, UpkeepReport, UserCounts, UserRates, View,
         Wiring,
     };
-    pub use biplane_model::{Expiry, RouteEntry, WatchedCertificate};
+    pub use biplane_model::{Expiry, RouteEntry, UserHold, WatchedCertificate};
 
     #[doc(hidden)]
     pub use biplane_kernel::controller::HolderContacts as HoldersHeard;

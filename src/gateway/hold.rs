@@ -1,110 +1,145 @@
 //! Makes a route's new connections and requests wait while planned work would fail them.
 
-use std::sync::Arc;
-use std::sync::atomic::{AtomicBool, Ordering};
+use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 
+use arc_swap::ArcSwapOption;
 use biplane_kernel::ledger::limits::USERS_HELD;
 use biplane_model::UserHold;
-use tokio::sync::{Semaphore, watch};
-use tokio::time::{Instant, sleep, timeout_at};
+use tokio::sync::{OwnedSemaphorePermit, Semaphore};
+use tokio::time::{sleep, timeout};
+use tokio_util::sync::{CancellationToken, DropGuard};
 
 use super::limits;
 
 /// The hold of one route.
 #[derive(Debug)]
 pub(super) struct Hold {
-    period: watch::Sender<Option<Period>>,
-    /// Whether there is a period. Requests read this without a lock.
-    is_set: AtomicBool,
+    order: Mutex<Option<Order>>,
+    /// Present while users wait. It has no permits until their release begins.
+    queue: ArcSwapOption<Semaphore>,
+    /// Limits the number of those who wait.
     room: Semaphore,
     /// Each running request has a clone.
     running: Arc<()>,
 }
 
-#[derive(Clone, Copy, Debug)]
-struct Period {
+/// The hold that the route table has.
+#[derive(Debug)]
+struct Order {
     id: u64,
-    from: Instant,
-    until: Instant,
     /// Whether the requests from before it have finished.
     is_drained: bool,
+    _release: DropGuard,
 }
 
 /// A guard for a request or a new connection that a planned move should let finish.
 #[derive(Debug)]
 pub(super) struct Running {
     _counted: Arc<()>,
+    /// Lets the next one in the queue go on.
+    _turn: Option<OwnedSemaphorePermit>,
 }
 
 impl Default for Hold {
     fn default() -> Self {
-        let (period, is_set, running) = Default::default();
-        Self { period, is_set, room: Semaphore::new(limits::HELD), running }
+        let (order, queue, running) = Default::default();
+        Self { order, queue, room: Semaphore::new(limits::HELD), running }
     }
 }
 
 impl Hold {
-    /// Follows the route table. Returns whether a new hold has begun.
-    pub(super) fn follow(&self, order: Option<UserHold>) -> bool {
-        if self.period.borrow().map(|it| it.id) == order.map(|it| it.id) {
-            return false;
+    /// Follows the route table. `on_drained` is called when no request runs any more in a new hold.
+    pub(super) fn follow(
+        self: &Arc<Self>,
+        wanted: Option<UserHold>,
+        on_drained: impl FnOnce() + Send + 'static,
+    ) {
+        let mut order = self.order();
+        if order.as_ref().map(|it| it.id) == wanted.map(|it| it.id) {
+            return;
         }
-        let span = |ms| Duration::from_millis(ms).min(USERS_HELD);
-        self.period.send_replace(order.map(|UserHold { id, after_ms, for_ms }| {
-            let from = Instant::now() + span(after_ms);
-            Period { id, from, until: from + span(for_ms), is_drained: false }
-        }));
-        self.is_set.store(order.is_some(), Ordering::SeqCst);
-        order.is_some_and(|it| it.after_ms == 0)
+        let Some(UserHold { id, after_ms, for_ms }) = wanted else { return *order = None };
+        let (this, queue, ended) =
+            (Arc::clone(self), Arc::new(Semaphore::new(0)), CancellationToken::new());
+        if after_ms == 0 {
+            // The users of the hold before must not slip through between the two.
+            self.queue.store(Some(Arc::clone(&queue)));
+        }
+        *order = Some(Order { id, is_drained: false, _release: ended.clone().drop_guard() });
+        let [after, longest] =
+            [after_ms, for_ms].map(|ms| Duration::from_millis(ms).min(USERS_HELD));
+        tokio::spawn(async move {
+            let mut usual = 0;
+            let holding = async {
+                sleep(after).await;
+                this.queue.store(Some(Arc::clone(&queue)));
+                usual = this.running();
+                this.drain(id).await;
+                on_drained();
+                std::future::pending::<()>().await;
+            };
+            let _ = timeout(after + longest, ended.run_until_cancelled(holding)).await;
+            this.release(&queue, usual).await;
+        });
     }
 
     /// Waits until the route is not held. Returns `None` at once if too many wait.
     pub(super) async fn pass(&self) -> Option<Running> {
-        if self.is_set.load(Ordering::SeqCst) {
-            Box::pin(self.wait()).await
-        } else {
-            Some(self.run())
-        }
-    }
-
-    fn run(&self) -> Running {
-        Running { _counted: Arc::clone(&self.running) }
-    }
-
-    fn current(&self) -> Option<Period> {
-        self.period.borrow().filter(|it| (it.from..it.until).contains(&Instant::now()))
-    }
-
-    async fn wait(&self) -> Option<Running> {
-        let mut changes = self.period.subscribe();
-        let Some(first) = self.current() else { return Some(self.run()) };
-        let _place = self.room.try_acquire().ok()?;
-        let (late, latest) = (first.from.elapsed(), first.from + USERS_HELD);
-        while let Some(period) = self.current()
-            && timeout_at(period.until.min(latest), changes.changed()).await.is_ok()
-        {}
-        // All at once, they would open a burst of database connections, and fail the health checks.
-        let running = self.run();
-        sleep(late / limits::RELEASE_PACE).await;
-        Some(running)
-    }
-
-    /// Completes when no request runs any more, or the hold has ended.
-    pub(super) async fn drain(&self) {
-        while self.current().is_some() {
-            // A request that has just read `is_set` is counted by then.
-            sleep(limits::DRAIN_POLL).await;
-            if Arc::strong_count(&self.running) == 1 {
-                return self
-                    .period
-                    .send_modify(|period| period.iter_mut().for_each(|it| it.is_drained = true));
+        let turn = match self.queue.load_full() {
+            Some(queue) => {
+                let _place = self.room.try_acquire().ok()?;
+                Box::pin(self.wait(queue)).await
             }
-        }
+            None => None,
+        };
+        Some(Running { _counted: Arc::clone(&self.running), _turn: turn })
     }
 
     /// Returns the ID of the hold, if the requests from before it have finished.
     pub(super) fn drained(&self) -> Option<u64> {
-        self.period.borrow().filter(|it| it.is_drained).map(|it| it.id)
+        self.order().as_ref().filter(|it| it.is_drained).map(|it| it.id)
+    }
+
+    /// Waits in one queue, and in that of one more hold, if a second database has begun to move.
+    async fn wait(&self, queue: Arc<Semaphore>) -> Option<OwnedSemaphorePermit> {
+        let turn = Arc::clone(&queue).acquire_owned().await.ok();
+        let Some(next) = self.queue.load_full().filter(|it| !Arc::ptr_eq(it, &queue)) else {
+            return turn;
+        };
+        drop(turn);
+        next.acquire_owned().await.ok()
+    }
+
+    async fn drain(&self, id: u64) {
+        // A request that has just found no queue is counted by then.
+        sleep(limits::DRAIN_POLL).await;
+        while self.running() > 0 {
+            sleep(limits::DRAIN_POLL).await;
+        }
+        self.order().iter_mut().filter(|it| it.id == id).for_each(|it| it.is_drained = true);
+    }
+
+    /// Lets a growing number run at a time, until the queue is empty. The application has lost its
+    /// database connections, and would open one for each request of a burst.
+    async fn release(&self, queue: &Arc<Semaphore>, usual: usize) {
+        let mut at_a_time = limits::RELEASED_AT_FIRST.max(2 * usual);
+        queue.add_permits(at_a_time);
+        while queue.available_permits() == 0 && at_a_time < limits::HELD {
+            sleep(limits::RELEASE_STEP).await;
+            let more = at_a_time.div_ceil(10);
+            queue.add_permits(more);
+            at_a_time += more;
+        }
+        self.queue.rcu(|current| current.clone().filter(|it| !Arc::ptr_eq(it, queue)));
+        queue.close();
+    }
+
+    fn running(&self) -> usize {
+        Arc::strong_count(&self.running) - 1
+    }
+
+    fn order(&self) -> MutexGuard<'_, Option<Order>> {
+        self.order.lock().unwrap_or_else(PoisonError::into_inner)
     }
 }

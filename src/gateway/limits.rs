@@ -30,8 +30,10 @@ pub const KEEP_ALIVE: Duration = Duration::from_secs(30);
 pub const KEEP_ALIVE_FROM: Duration = Duration::from_secs(1);
 /// The most requests and connections of one route that wait for a planned move. Further ones are refused.
 pub(crate) const HELD: usize = 4096;
-/// After a hold, the waiting requests go on this many times as fast as they arrived.
-pub(crate) const RELEASE_PACE: u32 = 2;
+/// After a hold, this many requests run at a time, or twice as many as before it.
+pub(crate) const RELEASED_AT_FIRST: usize = 8;
+/// Interval at which that number grows by a tenth, until no request waits.
+pub(crate) const RELEASE_STEP: Duration = Duration::from_millis(100);
 /// Interval at which a hold checks whether requests still run.
 pub(crate) const DRAIN_POLL: Duration = Duration::from_millis(5);
 /// Interval between unanswered keepalive probes.

@@ -121,6 +121,13 @@ impl Listeners {
         Some(Dialing { proxy_protocol: listen.proxy_protocol, http })
     }
 
+    /// Makes the connections of `http` listeners end after their current requests. `begin` must follow.
+    pub(super) fn end_http(&self) {
+        let mut doors = self.0.lock().unwrap_or_else(PoisonError::into_inner);
+        let http = doors.iter_mut().filter(|door| door.listen.http.is_some());
+        http.filter_map(|door| door.accepting.take()).for_each(|it| it.cancel());
+    }
+
     /// Starts an accept task for each listener that has none.
     pub(super) fn begin(&self, shared: &Arc<GatewayState>) {
         let mut doors = self.0.lock().unwrap_or_else(PoisonError::into_inner);

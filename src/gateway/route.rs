@@ -22,7 +22,7 @@ pub(super) struct CarriedRoute {
     /// The current entry, or `None` before the first route table.
     pub(super) entry: watch::Sender<Option<Arc<RouteEntry>>>,
     pub(super) fault: FaultTimer,
-    pub(super) hold: Hold,
+    pub(super) hold: Arc<Hold>,
     pub(super) limit: ArcSwapOption<Limit>,
     lanes: Mutex<BTreeMap<PlaneName, Arc<Lane>>>,
     silent: Mutex<Option<SkippedPlane>>,

@@ -142,6 +142,22 @@ impl Gateway {
         }
     }
 
+    /// Asks HTTP clients to reconnect after their current requests. They would otherwise never ask DNS again.
+    pub fn ask_clients_to_reconnect(&self) {
+        self.doors.end_http();
+        self.doors.begin(&self.shared);
+    }
+
+    /// Returns the addresses that DNS gives out for the served groups that have `gateways`.
+    pub fn addresses_in_dns(&self) -> BTreeSet<IpAddr> {
+        let routes = Arc::clone(&self.shared.routes.borrow());
+        routes
+            .values()
+            .filter_map(|it| Some(it.entry.borrow().as_ref()?.gateways.clone()))
+            .flatten()
+            .collect()
+    }
+
     /// Applies new listeners and connection settings. The name, incarnation and admin port do not
     /// change. Only `drain_timeout` affects open connections.
     ///
@@ -486,17 +502,15 @@ async fn follow(shared: Arc<GatewayState>, mut table: watch::Receiver<Arc<RouteT
             shared.records.follow(&entry);
             let servers = entry.upstream.keys().flat_map(|plane| entry.servers(plane));
             servers.for_each(|server| shared.names.prepare(server));
-            let hold = entry.hold;
+            let (hold, changes) = (entry.hold, shared.changes.clone());
+            if hold.is_some()
+                && route.entry.borrow().as_ref().is_none_or(|known| known.hold != hold)
+            {
+                tracing::info!(route = %name, "makes new users wait for planned work");
+            }
             // Released users must find the new route.
             route.follow(entry);
-            if route.hold.follow(hold) {
-                tracing::info!(route = %name, "new users wait for a planned move");
-                let (route, shared) = (Arc::clone(route), Arc::clone(&shared));
-                tokio::spawn(async move {
-                    route.hold.drain().await;
-                    shared.changes.send_modify(|number| *number += 1);
-                });
-            }
+            route.hold.follow(hold, move || changes.send_modify(|number| *number += 1));
         }
         for route in mine.values() {
             if let Some(entry) = &*route.entry.borrow() {

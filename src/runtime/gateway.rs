@@ -12,7 +12,6 @@ pub(crate) mod ties;
 mod unleased;
 mod withdrawal;
 
-use std::net::IpAddr;
 use std::sync::{Arc, OnceLock};
 use std::time::Duration;
 
@@ -20,7 +19,6 @@ use biplane_api::client::{ApiClient, ClientTimes, KnownControllers, NewestLog};
 use biplane_gateway::{Gateway, GatewayError, Sockets, Successor};
 use biplane_io::agent::AgentStoreError;
 use biplane_io::packet_filter::{GateError, KernelGate};
-use biplane_io::probe::local_addresses;
 use biplane_kernel::controller::RouteTable;
 use biplane_kernel::lease::LeaseEntry;
 use biplane_model::{GroupName, Incarnation};
@@ -345,29 +343,18 @@ impl RunningGateway {
         Arc::clone(&self.gateway)
     }
 
-    /// Returns the addresses at which users may reach this gateway.
-    fn own_addresses(&self) -> Vec<IpAddr> {
-        let mut own: Vec<_> = self.gateway.listening().iter().map(|(at, _)| at.ip()).collect();
-        if own.iter().any(IpAddr::is_unspecified) {
-            own.extend(local_addresses());
-        }
-        own.extend(&self.parts.public_addresses);
-        own
-    }
-
     /// Stops accepting connections, drains the open ones and shuts down.
     pub async fn leave(mut self) {
         if let Some(reporting) = self.reporting.take() {
             reporting.end().await;
         }
-        let own = self.own_addresses();
-        let is_in_dns = withdrawal::can_be_withdrawn(&self.gateway, &own);
+        let own = withdrawal::own_in_dns(&self.gateway, &self.parts.public_addresses);
         // Deregister, so that the next switchover does not wait for this gateway. If that fails,
         // the controllers notice its silence.
         let path = format!("/v1/gateways/{}", self.parts.settings.name);
         let last = self.gateway.farewell();
         let _ = timeout(DEREGISTER_TIMEOUT, self.clients[0].put_json(&path, &last)).await;
-        if is_in_dns {
+        if !own.is_empty() {
             withdrawal::await_withdrawal(&self.gateway, &own).await;
         }
         self.stop_tasks().await;

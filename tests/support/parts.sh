@@ -228,7 +228,7 @@ processes released-data $QUICK timed 'cluster::released::'
 # Biplane must tell a slow plane by its response times.
 processes mirror $LONG alone 'cluster::mirror::'
 processes manual-databases $LONG timed 'manual::(mysql|patroni|postgresql|valkey)::'
-processes manual-traffic $LONG timed 'manual::(certbot|dns|followers|haproxy|http|proxies|recipes)::'
+processes manual-traffic $LONG timed 'manual::(acme|certbot|dns|followers|haproxy|http|proxies|recipes)::'
 processes manual $LONG timed 'manual::'
 processes drivers $LONG timed 'drivers::'
 processes console $LONG timed 'console::|picture::|cluster::login::'

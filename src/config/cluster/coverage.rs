@@ -85,6 +85,14 @@ impl Coverage<'_> {
                 name.name
             ))
         };
+        let gateways = self.cluster.groups.get(&name.group).map(|it| &it.gateways);
+        if !name.all_gateways && gateways.is_some_and(|it| !it.is_empty() && *it == name.addresses)
+        {
+            return vec![format!(
+                "zones.\"{origin}\".names.\"{}\" has addresses of its own, so it leads only to the gateway of the active plane: remove them to use all `gateways` of {}",
+                name.name, name.group
+            )];
+        }
         addresses.chain(aliases).filter_map(warn).collect()
     }
 

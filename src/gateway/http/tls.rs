@@ -54,6 +54,10 @@ pub enum TlsError {
         "the new certificate lacks {0}, which clients use: issue it again with that name. To drop the name, restart the gateway"
     )]
     LostName(String),
+    #[error(
+        "clients use {0}, for which `acme` has no certificate yet: keep `certificates` beside it until the log says that it has"
+    )]
+    NotIssued(String),
 }
 
 impl Tls {
@@ -99,10 +103,15 @@ impl Tls {
     /// Checks that no valid chain of `old` would give way to one that is not valid, and that a renewal
     /// keeps the names in use. An operator who changes the list of certificates may drop a name.
     pub(crate) fn may_replace(&self, old: &Self) -> Result<(), TlsError> {
-        let renewal =
-            self.clients.as_ref().zip(old.clients.as_ref()).filter(|_| self.listed == old.listed);
-        if let Some(name) = renewal.and_then(|(new, old)| new.lost_name(old)) {
-            return Err(TlsError::LostName(name));
+        if let Some((new, before)) = self.clients.as_ref().zip(old.clients.as_ref())
+            && let Some(name) = new.lost_name(before)
+        {
+            if self.listed == old.listed {
+                return Err(TlsError::LostName(name));
+            }
+            if new.chains.len() < self.listed.len() {
+                return Err(TlsError::NotIssued(name));
+            }
         }
         let now = UnixTime::now();
         let replacements = ServedChain::replacements(self.chains(), old.chains());

@@ -84,8 +84,8 @@ pub(super) fn apply_command(l: &mut Ledger, e: &mut Entry, command: Command) {
         Command::Impact { group, outage, impact } => note_impact(l, e, &group, outage, impact),
         Command::TrialFailed { switchover, is_worse, after } => trial_failed(l, e, switchover, is_worse, after),
         Command::WayIn { group, votes } => judge_way_in(l, e, &group, votes.as_ref()),
-Command::Withdraw { group, addresses } => withdraw(l, e, &group, addresses),
-Command::HoldUsers { switchover, stage } => hold_users(l, e, switchover, stage),
+        Command::Withdraw { group, addresses } => withdraw(l, e, &group, addresses),
+        Command::HoldUsers { switchover, stage } => hold_users(l, e, switchover, stage),
         Command::Question { groups, config, why } => open_round(l, e, groups, config, why),
         Command::Ballot { question, observer, incarnation, seq, isolated, states } =>
             vote(l, e, question, observer, (incarnation, seq), isolated, states),

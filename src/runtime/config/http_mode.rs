@@ -92,7 +92,7 @@ pub(super) fn read_options(listen: &Section<'_>, acme: &mut AcmeSettings) -> Lis
             &listen.place_of("http2"),
             "http2",
             what,
-            "move it to the HTTPS listener, or for a plane to [upstreams.ROUTE]",
+            "move it to the HTTPS listener, or for a plane write `protocol` in [upstreams.ROUTE]",
         );
     }
     ListenerOptions {

@@ -15,6 +15,7 @@ use biplane_io::agent::AgentStoreError;
 use biplane_io::telemetry::Metrics;
 
 use super::renewal::FirstOrder;
+use super::withdrawal::Published;
 use crate::config;
 use crate::config::{GatewayFile, parse_gateway_file};
 use tokio::process::Command;
@@ -319,6 +320,7 @@ impl GatewayProcess {
         listener: Option<TakeoverListener>,
     ) {
         let (ready, mut successors) = mpsc::channel(1);
+        let mut published = Published::default();
         let mut look = interval(GATEWAY_FILES_EVERY);
         look.set_missed_tick_behavior(MissedTickBehavior::Delay);
         let mut alive = interval(service::watched_every().unwrap_or(GATEWAY_FILES_EVERY));
@@ -345,6 +347,7 @@ impl GatewayProcess {
                         self.reload().await;
                     }
                     self.running.hold_leases_again();
+                    published.watch(self.running.gateway(), &self.settings.public_addresses);
                 }
                 Some(()) = signals.replace.recv() => self.start_next(),
                 Some(stream) = accept_takeover_request(listener.as_ref()) => {

@@ -9,11 +9,11 @@ from client_programs import KINDS, OPEN_PAGE, VISITOR, Program, publish_page
 from deployment import GROUPS, NAME
 from faults import FAULTS
 from hosts import ADDRESS
-from pyharness.sites import OTHER
 from pyharness.steps import require, run, until
 
 # The worst case: answers outlive their TTL, and keep their order, so that every client begins with the site that fails.
-RESOLVER = "cache-min-ttl: 60\nrrset-roundrobin: no"
+IN_ORDER = "rrset-roundrobin: no"
+RESOLVER = f"cache-min-ttl: 60\n{IN_ORDER}"
 # Each fault strikes east, with the database on this plane.
 OUTAGES = {"gateway-crash": ("gateway-killed", "east"), "site-loss": ("site-killed", "east"), "standby-site-loss": ("site-killed", "west")}
 # The seconds for which a fault lasts at least and at most.
@@ -25,16 +25,16 @@ def addresses_in_dns():
 
 
 def move(group):
-    return lambda deployment, _: deployment.biplane(f"switch {group}")
+    return lambda deployment: deployment.biplane(f"switch {group}")
 
 
 def on_gateway(command):
-    def work(deployment, site):
+    def work(deployment):
         def process():
-            return deployment.on(site, "systemctl show --property MainPID biplane-gateway")
+            return deployment.on("east", "systemctl show --property MainPID biplane-gateway")
 
         before, addresses = process(), addresses_in_dns()
-        deployment.on(site, command)
+        deployment.on("east", command)
         until("the gateway to return", lambda: process() != before and addresses_in_dns() == addresses)
 
     return work
@@ -53,17 +53,26 @@ def failovers(deployment):
     return {it["id"] for it in deployment.get("/v1/switchovers") if it["kind"] == "automatic"}
 
 
-def planned(deployment, page, name, times):
+def planned(deployment, name, times, per_second):
     """Returns whether no order has failed, and nothing has failed over."""
-    began, site, earlier = time.time(), "east", failovers(deployment)
-    for _ in range(times):
-        PLANNED[name](deployment, site)
-        site = OTHER[site]
-        time.sleep(2)
-        deployment.settle()
-    orders, moved = page.orders(began), failovers(deployment) - earlier
+    deployment.switch("app", "east")
+    orders, seconds, earlier = [], 0, failovers(deployment)
+    # A restart leaves the page at the other gateway, so each needs a new one.
+    for in_a_row in [1] * times if name == "restart" else [times]:
+        deployment.start_resolver(IN_ORDER)
+        with Program(deployment, OPEN_PAGE, f"?every={1000 // per_second}&patience=15000") as page:
+            time.sleep(3)
+            began = time.time()
+            for _ in range(in_a_row):
+                PLANNED[name](deployment)
+                time.sleep(2)
+                deployment.settle()
+            orders += page.orders(began)
+            seconds += time.time() - began
+    deployment.start_resolver()
+    moved = failovers(deployment) - earlier
     failed, longest = [it for it in orders if it.status != "200"], max(it.ended - it.began for it in orders)
-    rate = len(orders) / (time.time() - began)
+    rate = len(orders) / seconds
     print(f"{'FAILED' if failed or moved else 'ok':6} {name}, {times} times: {len(failed)} of {len(orders)} orders failed, at {rate:.0f} a second;")
     print(f"         longest wait {longest:.1f} s, {len(moved)} failovers, load {os.getloadavg()[0]:.0f}", *failed[:5], sep="\n         ")
     return not failed and not moved
@@ -109,10 +118,8 @@ def measure(deployment, names, moves):
     for name in names:
         if name in OUTAGES:
             outage(deployment, name, KINDS)
-            continue
-        with Program(deployment, OPEN_PAGE, "?every=20&patience=15000") as page:
-            time.sleep(5)
-            passed &= planned(deployment, page, name, moves)
+        else:
+            passed &= planned(deployment, name, moves, per_second=50)
     return passed
 
 
@@ -121,5 +128,5 @@ def quick(deployment):
     # With one address, Chromium needs a minute.
     seconds = outage(deployment, "gateway-crash", [OPEN_PAGE])[OPEN_PAGE]
     require(seconds is not None and seconds < 20 and not failovers(deployment), "the crash of a gateway was an outage")
-    with Program(deployment, OPEN_PAGE, "?every=100&patience=15000") as page:
-        require(planned(deployment, page, "move-db", 2) and planned(deployment, page, "restart", 1), "planned work has failed users")
+    for name, times in ("move-db", 2), ("restart", 1):
+        require(planned(deployment, name, times, per_second=10), "planned work has failed users")

@@ -51,7 +51,7 @@ pub(super) fn read(file: &str, content: &Table) -> Result<String, Faults> {
         "cluster" => format!("{:?}", config::parse_cluster(file, &text)?.cluster),
         "node" => format!("{:?}", config::parse_node(name, &text)?),
         "observer" => format!("{:?}", config::parse_observer(name, &text)?),
-        "gateway" => format!("{:?}", config::parse_gateway(name, &text)?),
+        "gateway" => format!("{:?}", config::parse_gateway_file(name, &text)?),
         "agent" => format!("{:?}", config::parse_agent(name, &text)?),
         "driver" => format!("{:?}", config::parse_driver(name, &text)?),
         "client" => format!("{:?}", config::parse_client(name, &text)?),

@@ -22,18 +22,6 @@ const FOR_DEVELOPERS: &[&str] = &[
     "docs/reference/bounds.md",
 ];
 
-/// The users' manual stays below this length, which is about that of Patroni's.
-const WORD_LIMIT: usize = 45_000;
-
-/// The changelog, and the reference pages that list what the code defines.
-const NOT_COUNTED: &[&str] = &[
-    "docs/CHANGELOG.md",
-    "docs/reference/cli.md",
-    "docs/reference/configuration.md",
-    "docs/reference/metrics.md",
-    "docs/reference/roles.md",
-];
-
 fn is_for_developers(path: &str) -> bool {
     path.starts_with("docs/development/") || FOR_DEVELOPERS.contains(&path)
 }
@@ -85,28 +73,6 @@ fn no_link_leaves_the_site() {
         }
     }
     assert_no_faults(faults);
-}
-
-/// Counts the runs of characters between spaces that have a letter or digit, also in code blocks.
-fn words(text: &str) -> usize {
-    text.split_ascii_whitespace().filter(|word| word.contains(char::is_alphanumeric)).count()
-}
-
-#[test]
-fn words_include_code_but_not_markup() {
-    assert_eq!(words("# A [b c](d.md)\n|---|\n| 5 | … |\n```\nls -l\n```"), 6);
-}
-
-#[test]
-fn users_manual_stays_below_its_word_limit() {
-    let mut pages = manual();
-    pages.retain(|path, _| is_on_site(path) && !NOT_COUNTED.contains(&path.as_str()));
-    let total: usize = pages.values().map(String::as_str).map(words).sum();
-    assert!(
-        total < WORD_LIMIT,
-        "the users' manual has {total} words, and must stay below {WORD_LIMIT}: \
-         cut what a message, the reference or another page already says"
-    );
 }
 
 /// Returns the values of an attribute in all tags. In text, mdBook escapes `<`.

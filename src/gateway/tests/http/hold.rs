@@ -2,9 +2,11 @@
 
 use biplane_model::UserHold;
 use futures_util::FutureExt as _;
+use tokio::task::unconstrained;
 
 use super::*;
 use crate::hold::Hold;
+use crate::limits::{HELD, RELEASED_AT_FIRST};
 
 const fn hold(for_ms: u64) -> Option<UserHold> {
     Some(UserHold { id: 7, after_ms: 0, for_ms })
@@ -41,16 +43,22 @@ async fn hold_of_tcp_connections_ends_without_controllers() {
 }
 
 #[tokio::test]
-async fn hold_refuses_at_its_limit_and_releases_late_arrivals_later() {
-    let held = Hold::default();
-    held.follow(hold(10_000));
-    tokio::time::sleep(Duration::from_millis(200)).await;
-    let mut waiting = Vec::from_iter((0..crate::limits::HELD).map(|_| Box::pin(held.pass())));
+async fn hold_refuses_at_its_limit_and_releases_a_few_at_a_time_in_order() {
+    let held = Arc::new(Hold::default());
+    held.follow(hold(10_000), || {});
+    let mut waiting = Vec::from_iter((0..HELD).map(|_| Box::pin(unconstrained(held.pass()))));
     assert!(waiting.iter_mut().all(|it| it.now_or_never().is_none()));
     assert!(matches!(held.pass().now_or_never(), Some(None)));
 
-    let released = Instant::now();
-    held.follow(None);
-    assert!(waiting.swap_remove(0).await.is_some());
-    assert!(released.elapsed() >= Duration::from_millis(100));
+    held.follow(None, || {});
+    let first = in_time(waiting.remove(0)).await;
+    let released = Vec::from_iter(waiting.iter_mut().map_while(|it| it.now_or_never()));
+    assert!((RELEASED_AT_FIRST - 1..HELD / 2).contains(&released.len()));
+    drop(first);
+    assert!(
+        (&mut waiting[released.len()]).now_or_never().is_some(),
+        "one that ends lets the next go on"
+    );
+    // Requests that never end, such as long polls, keep nobody waiting for good.
+    assert!(in_time(&mut waiting[released.len() + 3]).await.is_some());
 }

@@ -2,21 +2,25 @@
 //! is withdrawn from DNS.
 
 use std::net::IpAddr;
+use std::time::Duration;
 
-use biplane_model::{GroupName, PlaneName, SiteName, reasons};
+use biplane_model::{GroupName, PlaneName, reasons};
 
 use super::finding::Finding;
 use super::finding::ReadinessTopic::Address;
-use super::report::{ControllerReport, WayIn, WayInState};
+use super::report::{CarrierReport, ControllerReport, PathResult, WayIn, WayInState};
 use super::survey::{Survey, Target};
-use crate::ledger::{Withdrawal, WithdrawalCause};
+use crate::ledger::{Plane, Withdrawal, WithdrawalCause};
 
 const REPAIR: &str = "start the gateway at that address; if it runs, check its certificate, its `[[listen]]` and the firewalls in front of it";
+
+/// A report that arrives so long after another one was also sent after it.
+const HEARD_AFTER: Duration = Duration::from_secs(1);
 
 /// One address of `gateways`.
 struct PublicGateway<'a> {
     address: IpAddr,
-    site: &'a SiteName,
+    plane: &'a Plane,
     way_in: WayIn,
 }
 
@@ -38,7 +42,7 @@ impl Survey<'_> {
             let Some(target) = self.target(group, &plane.name) else { continue };
             all.extend(self.gateway_addresses(target).iter().map(|address| PublicGateway {
                 address: *address,
-                site: &plane.site,
+                plane,
                 way_in: self.gateway_entrance(target, address).way_in,
             }));
         }
@@ -47,7 +51,8 @@ impl Survey<'_> {
 
     /// Returns the addresses that DNS should not give out.
     pub(crate) fn withdrawals(&self, group: &GroupName) -> Vec<Withdrawal> {
-        let Some(target) = self.target(group, &self.config.planes[0].name) else {
+        let active = self.ledger.routes().get(group).and_then(|it| self.target(group, &it.plane));
+        let Some(target) = active else {
             return Vec::new();
         };
         let all = self.public_gateways(group);
@@ -71,7 +76,49 @@ impl Survey<'_> {
             .iter()
             .filter(has_signed_off)
             .map(|it| Withdrawal { address: it.address, cause: WithdrawalCause::Stops });
-        self.ledger.valid_withdrawals(group, dead.chain(stopping).collect())
+        let cut_off = all.iter().filter(|it| self.is_cut_off(target, it, &all)).map(|it| {
+            Withdrawal { address: it.address, cause: WithdrawalCause::CutOff(target.plane.clone()) }
+        });
+        // The ledger keeps only those of planes that are excluded.
+        let excluded = all.iter().map(|it| Withdrawal {
+            address: it.address,
+            cause: WithdrawalCause::Excluded(it.plane.name.clone()),
+        });
+        self.ledger
+            .valid_withdrawals(group, dead.chain(stopping).chain(cut_off).chain(excluded).collect())
+    }
+
+    /// Returns whether only this gateway has lost its way to the active plane, as when the link between
+    /// the sites is cut.
+    fn is_cut_off(
+        &self,
+        active: Target<'_>,
+        gateway: &PublicGateway<'_>,
+        all: &[PublicGateway<'_>],
+    ) -> bool {
+        let is_apart = |report: &CarrierReport| {
+            let mut checks = active
+                .wiring
+                .routes
+                .iter()
+                .filter_map(|it| report.routes.get(it)?.planes.get(active.plane));
+            checks.any(|it| matches!(it.result, PathResult::Unreachable(_)))
+        };
+        let own = self.listeners_at(active, &gateway.way_in.host).find(|(it, _)| is_apart(it));
+        let Some(own) = own.and_then(|(it, _)| self.reports.carriers.get(&it.gateway)) else {
+            return false;
+        };
+        let is_withdrawn =
+            self.ledger.withdrawn(active.group).iter().any(|it| it.address == gateway.address);
+        // The last report of a gateway that was lost with the active site also says that all is well.
+        let has_outlived = |report: &CarrierReport| {
+            let heard =
+                self.gateways.get(&report.gateway).filter(|_| !self.has_paused(&report.gateway));
+            heard.is_some_and(|(_, at)| is_withdrawn || *at >= own.at + HEARD_AFTER)
+        };
+        let mut others = all.iter().flat_map(|it| self.listeners_at(active, &it.way_in.host));
+        self.is_healthy(active.group, active.plane)
+            && others.any(|(it, _)| !is_apart(it) && has_outlived(it))
     }
 
     /// Judges whether users can arrive at all. One working gateway is enough.
@@ -97,7 +144,15 @@ impl Survey<'_> {
             if let Some(it) =
                 self.ledger.withdrawn(target.group).iter().find(|it| it.address == *address)
             {
-                return Finding::no(Address, it.reason(), REPAIR);
+                return match it.cause {
+                    WithdrawalCause::Dead { .. } | WithdrawalCause::Stops => {
+                        Finding::no(Address, it.reason(), REPAIR)
+                    }
+                    WithdrawalCause::CutOff(_) => {
+                        Finding::no(Address, it.reason(), "check the link between the sites")
+                    }
+                    WithdrawalCause::Excluded(_) => Finding::note(Address, it.reason()),
+                };
             }
             let is_reached = |it: &PublicGateway<'_>| {
                 it.address.is_ipv4() == address.is_ipv4()
@@ -117,7 +172,7 @@ impl Survey<'_> {
         };
         self.public_gateways(target.group)
             .iter()
-            .map(|it| judge(it).at(Some(it.site.clone())))
+            .map(|it| judge(it).at(Some(it.plane.site.clone())))
             .collect()
     }
 

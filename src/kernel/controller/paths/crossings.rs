@@ -136,9 +136,11 @@ impl<'a> Survey<'a> {
         let agents = databases.filter_map(|it| it.agents.get(plane));
         let mut all: Vec<_> = controllers.flatten().chain(agents).map(|it| it.endpoint()).collect();
         // A program that uses a group's DNS name follows the failover.
-        for group in self.config.groups.keys() {
+        for (group, settings) in &self.config.groups {
             let hosts = self.wiring.group(group).and_then(|it| it.addresses.get(plane));
-            for host in hosts.into_iter().flatten() {
+            let gateways =
+                settings.gateways.get(plane).into_iter().flatten().map(IpAddr::to_string);
+            for host in hosts.into_iter().flatten().cloned().chain(gateways) {
                 let ports = self.public_ports(group, plane).into_iter();
                 all.extend(ports.map(|port| Endpoint { host: host.clone(), port }));
             }

@@ -147,7 +147,13 @@ impl Survey<'_> {
     /// Returns the way in at an address of the target plane, or `None` if it is left to the health
     /// checks.
     pub(super) fn entrance(&self, target: Target<'_>, host: &str) -> Option<Entrance> {
-        self.port_entrance(target, host).map(|it| self.with_public_name(target, it))
+        let entrance = self.port_entrance(target, host)?;
+        // With `gateways`, the public name leads to those, and this address belongs to another name.
+        Some(if self.gateway_addresses(target).is_empty() {
+            self.with_public_name(target, entrance)
+        } else {
+            entrance
+        })
     }
 
     fn port_entrance(&self, target: Target<'_>, host: &str) -> Option<Entrance> {

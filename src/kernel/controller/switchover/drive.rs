@@ -6,7 +6,7 @@ use std::sync::Arc;
 use biplane_model::mutants::{self, Mutant};
 use biplane_model::{Field, MaxLoss, Moment, QuestionId, Reason, reasons};
 
-use super::hooks::{CatchUp, RunningHooks};
+use super::hooks::{CatchUp, RunningHooks, owes_undo};
 use super::precheck::{Precheck, Prechecks};
 use super::steps::Steps;
 use super::verify::Verifying;
@@ -196,6 +196,10 @@ impl Driver<'_> {
             Some(note) => {
                 let note = reasons::before_hook_failed(&note.text);
                 self.steps.advance(self.out, id, Event::Abandon, note);
+            }
+            // The `undo` of an earlier move would take back what this `before` begins.
+            None if owes_undo(&self.cx.ledger, &switchover.group) => {
+                self.fencing.wait_until(id, self.cx.now + limits::HOOK_PAUSE)
             }
             None => self.hooks.run(self.cx, self.out, switchover, Hook::Before, None),
         }

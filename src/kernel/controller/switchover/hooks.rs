@@ -4,7 +4,7 @@
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
-use biplane_model::{Field, Moment, Reason, SwitchoverId, reasons};
+use biplane_model::{Field, GroupName, Moment, Reason, SwitchoverId, reasons};
 use serde::{Deserialize, Serialize};
 
 use super::steps::Steps;
@@ -228,6 +228,11 @@ pub(crate) fn last_hook(ledger: &Ledger, switchover: &Switchover) -> Option<Hook
         (switchover.handover.owes_after && last == Some(switchover.id)).then_some(Hook::After);
     let hook = after.or_else(|| switchover.is_undo_due().then_some(Hook::Undo))?;
     ledger.hooks(switchover)?.get(hook).map(|_| hook)
+}
+
+pub(crate) fn owes_undo(ledger: &Ledger, group: &GroupName) -> bool {
+    let mut own = ledger.switchovers().values().filter(|it| it.is_undo_due() && it.group == *group);
+    own.any(|it| last_hook(ledger, it).is_some())
 }
 
 fn no_such_hook(out: &mut Sink, id: SwitchoverId, hook: Hook, fence: Option<u64>) {

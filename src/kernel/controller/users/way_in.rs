@@ -32,7 +32,7 @@ pub(crate) fn propose_ways_in(cx: &Context, out: &mut Sink, survey: &Survey<'_>)
 
 /// Proposes the withdrawn gateways of each group for which they differ from the logged ones.
 pub(crate) fn propose_withdrawals(cx: &Context, out: &mut Sink, survey: &Survey<'_>) {
-    let gist = |it: &Withdrawal| (it.address, it.stops());
+    let gist = |it: &Withdrawal| (it.address, std::mem::discriminant(&it.cause));
     for group in survey.groups_with_gateways() {
         let addresses = survey.withdrawals(group);
         if !addresses.iter().map(gist).eq(cx.ledger.withdrawn(group).iter().map(gist)) {

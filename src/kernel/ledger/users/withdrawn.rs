@@ -4,7 +4,7 @@ use std::collections::BTreeSet;
 use std::net::IpAddr;
 use std::sync::Arc;
 
-use biplane_model::{GroupName, MemberId, Reason, reasons};
+use biplane_model::{GroupName, MemberId, PlaneName, Reason, reasons};
 use serde::{Deserialize, Serialize};
 
 use super::UsersKey;
@@ -26,6 +26,10 @@ pub enum WithdrawalCause {
     Dead { controllers: BTreeSet<MemberId>, why: String },
     /// Its gateway has signed off, and is about to close its ports.
     Stops,
+    /// Its gateway cannot reach this plane, the active one, while another gateway can.
+    CutOff(PlaneName),
+    /// An operator has excluded this plane, at whose site it is.
+    Excluded(PlaneName),
 }
 
 /// The withdrawn addresses of a group.
@@ -45,6 +49,8 @@ impl Withdrawal {
         let why = match &self.cause {
             WithdrawalCause::Dead { why, .. } => why.as_str().into(),
             WithdrawalCause::Stops => reasons::gateway_address_stops(),
+            WithdrawalCause::CutOff(plane) => reasons::gateway_address_cut_off(plane),
+            WithdrawalCause::Excluded(plane) => reasons::gateway_address_excluded(plane),
         };
         reasons::gateway_address_withdrawn(&self.address.to_string(), &why)
     }
@@ -66,7 +72,7 @@ impl Ledger {
         gateway_answer(&settings.gateways, &route.plane, &withdrawn)
     }
 
-    /// Keeps the withdrawals that a majority or the gateway itself asks for, unless they would leave
+    /// Keeps the withdrawals that a majority, an operator or the gateway asks for, unless they would leave
     /// an address family empty. Earlier ones take precedence.
     pub(crate) fn valid_withdrawals(
         &self,
@@ -85,7 +91,8 @@ impl Ledger {
                 WithdrawalCause::Dead { controllers, .. } => {
                     config.voting().reached(controllers.iter().filter(votes).count())
                 }
-                WithdrawalCause::Stops => true,
+                WithdrawalCause::Stops | WithdrawalCause::CutOff(_) => true,
+                WithdrawalCause::Excluded(plane) => self.drained().contains_key(plane),
             };
             let has_other =
                 left.iter().any(|it| it != address && it.is_ipv4() == address.is_ipv4());

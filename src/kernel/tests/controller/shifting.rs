@@ -73,6 +73,7 @@ impl Trio {
             users: BTreeMap::new(),
             served: BTreeMap::new(),
             credential: None,
+            drained: BTreeMap::new(),
         });
     }
 }

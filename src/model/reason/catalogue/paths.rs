@@ -33,6 +33,8 @@ catalogue! {
          users arrive: {broken}][; {stuck}][; {unfinished}]; `biplane status` shows all"
         => "the routes of {count} groups have moved from {way}, {verified} of them verified[; not verified: {unverified}][; not all \
          users are served: {broken}][; {stuck}][; {unfinished}]; `biplane status` shows all";
+    gateway_address_cut_off(plane) = "it cannot reach {plane}, while another gateway can";
+    gateway_address_excluded(plane) = "{plane} is excluded";
     gateway_address_fails(address, why) = "the gateway at {address} fails the controllers' check: {why}";
     gateway_address_returned(address) = "the gateway at {address} is no longer withdrawn from DNS";
     gateway_address_stops() = "it was told to stop";

@@ -75,6 +75,22 @@ fn gateway_that_signs_off_is_withdrawn_while_it_still_answers_unless_it_is_the_l
 }
 
 #[test]
+fn gateway_that_is_cut_off_from_the_active_plane_is_withdrawn_only_if_another_still_reports() {
+    let mut f = with_all_gateways();
+    let mut west =
+        f.soft.paths.reports().last_of(&GatewayName::new("west").unwrap()).unwrap().clone();
+    west.routes.get_mut(&web()).unwrap().planes.get_mut("east").unwrap().result =
+        PathResult::Unreachable("timed out".into());
+    deliver(&mut f, west);
+    f.pass(Duration::from_secs(1));
+    assert_eq!(answer(&mut f), ["east", "west"], "east may be lost");
+    gateway_at(&mut f, 0);
+    assert_eq!(answer(&mut f), ["east"]);
+    gateway_at(&mut f, 1);
+    assert_eq!(answer(&mut f), ["east", "west"]);
+}
+
+#[test]
 fn planned_move_holds_dependents_then_its_own_users_and_fences_when_they_have_drained() {
     let (mut cluster, app) = (exclusive(), GroupName::new("app").unwrap());
     let (mut settings, service) =
