@@ -15,7 +15,7 @@ use tokio::time::{Instant, sleep};
 use super::access_log::Millis;
 use super::client::{self, Accepted, Client};
 use super::destination::Destination;
-use super::hold::Running;
+use super::hold::{Activity, Running};
 use super::in_flight::{Priority, Slot};
 use super::link::{self, Link, LinkError, Permission};
 use super::relay::{Passing, Relay, Stopped};
@@ -206,6 +206,9 @@ async fn copy(
     let mut revoked = WhenWoken::new(revoked);
     let mut young = pin!(Some(sleep(limits::KEEP_ALIVE_FROM)));
     let mut handshake_waits = true;
+    let activity = Activity::default();
+    let idle = to.entry.exclusive.then(|| Box::pin(route.hold.idle_before_stop(&activity)));
+    let mut idle = idle.map(WhenWoken::new);
     poll_fn(|context| {
         // Most connections end soon, so only those that last pay for setting up keep-alive.
         if young.as_mut().as_pin_mut().is_some_and(|young| young.poll(context).is_ready()) {
@@ -224,6 +227,7 @@ async fn copy(
         }
         let asked = there.poll(context, (client, stream), &mut |_| {
             handshake_waits = false;
+            activity.client_sent();
             counter.iter_mut().for_each(|visit| visit.asks());
         });
         // The client has sent nothing that could carry the handshake's last packet, and a server
@@ -232,6 +236,7 @@ async fn copy(
             upstream::complete_handshake(stream);
         }
         let answered = back.poll(context, (stream, client), &mut |first| {
+            activity.server_sent();
             if let Some(mut visit) = counter.take() {
                 visit.answered(first);
             }
@@ -246,7 +251,8 @@ async fn copy(
             (Poll::Pending, _) | (_, Poll::Pending) => {
                 there.pass_on_end(stream);
                 back.pass_on_end(client);
-                return Poll::Pending;
+                let idle = idle.as_mut().map_or(Poll::Pending, |it| Pin::new(it).poll(context));
+                return idle.map(|()| End::Closed);
             }
         })
     })

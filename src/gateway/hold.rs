@@ -1,13 +1,14 @@
 //! Makes a route's new connections and requests wait while planned work would fail them.
 
+use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 
 use arc_swap::ArcSwapOption;
 use biplane_kernel::ledger::limits::USERS_HELD;
 use biplane_model::UserHold;
-use tokio::sync::{OwnedSemaphorePermit, Semaphore};
-use tokio::time::{sleep, timeout};
+use tokio::sync::{OwnedSemaphorePermit, Semaphore, watch};
+use tokio::time::{Instant, sleep, timeout};
 use tokio_util::sync::{CancellationToken, DropGuard};
 
 use super::limits;
@@ -22,6 +23,32 @@ pub(super) struct Hold {
     room: Semaphore,
     /// Each running request has a clone.
     running: Arc<()>,
+    /// Whether the route's database is about to stop.
+    is_stopping: watch::Sender<bool>,
+}
+
+/// The traffic on a connection, as far as it shows that a session is idle.
+#[derive(Debug, Default)]
+pub(super) struct Activity {
+    has_moved: AtomicBool,
+    awaits_server: AtomicBool,
+}
+
+impl Activity {
+    pub(super) fn client_sent(&self) {
+        self.awaits_server.store(true, Ordering::Relaxed);
+    }
+
+    pub(super) fn server_sent(&self) {
+        self.awaits_server.store(false, Ordering::Relaxed);
+        self.has_moved.store(true, Ordering::Relaxed);
+    }
+
+    async fn stays_idle(&self) -> bool {
+        self.has_moved.store(false, Ordering::Relaxed);
+        sleep(limits::SESSION_IDLE).await;
+        !self.has_moved.load(Ordering::Relaxed) && !self.awaits_server.load(Ordering::Relaxed)
+    }
 }
 
 /// The hold that the route table has.
@@ -43,8 +70,8 @@ pub(super) struct Running {
 
 impl Default for Hold {
     fn default() -> Self {
-        let (order, queue, running) = Default::default();
-        Self { order, queue, room: Semaphore::new(limits::HELD), running }
+        let (order, queue, running, is_stopping) = Default::default();
+        Self { order, queue, room: Semaphore::new(limits::HELD), running, is_stopping }
     }
 }
 
@@ -53,6 +80,7 @@ impl Hold {
     pub(super) fn follow(
         self: &Arc<Self>,
         wanted: Option<UserHold>,
+        is_database: bool,
         on_drained: impl FnOnce() + Send + 'static,
     ) {
         let mut order = self.order();
@@ -75,11 +103,16 @@ impl Hold {
                 sleep(after).await;
                 this.queue.store(Some(Arc::clone(&queue)));
                 usual = this.running();
+                if is_database {
+                    this.is_stopping.send_replace(true);
+                    sleep(limits::SESSION_IDLE).await;
+                }
                 this.drain(id).await;
                 on_drained();
                 std::future::pending::<()>().await;
             };
             let _ = timeout(after + longest, ended.run_until_cancelled(holding)).await;
+            this.is_stopping.send_replace(false);
             this.release(&queue, usual).await;
         });
     }
@@ -94,6 +127,20 @@ impl Hold {
             None => None,
         };
         Some(Running { _counted: Arc::clone(&self.running), _turn: turn })
+    }
+
+    /// Completes when a connection to a database that is about to stop is idle, and should be closed.
+    /// The server would send an error first, behind which a pool's check does not see the end.
+    pub(super) async fn idle_before_stop(&self, activity: &Activity) {
+        let mut is_stopping = self.is_stopping.subscribe();
+        while is_stopping.wait_for(|it| *it).await.is_ok() {
+            let _counted = Arc::clone(&self.running);
+            while *is_stopping.borrow() {
+                if activity.stays_idle().await && *is_stopping.borrow() {
+                    return;
+                }
+            }
+        }
     }
 
     /// Returns the ID of the hold, if the requests from before it have finished.
@@ -120,19 +167,26 @@ impl Hold {
         self.order().iter_mut().filter(|it| it.id == id).for_each(|it| it.is_drained = true);
     }
 
-    /// Lets a growing number run at a time, until the queue is empty. The application has lost its
-    /// database connections, and would open one for each request of a burst.
+    /// Lets only a few run at a time, and more only while the queue does not shrink. The application
+    /// has lost its database connections, and would open one for each request of a burst.
     async fn release(&self, queue: &Arc<Semaphore>, usual: usize) {
-        let mut at_a_time = limits::RELEASED_AT_FIRST.max(2 * usual);
+        let (mut waiting, end) = (self.waiting(), Instant::now() + limits::RELEASE_WITHIN);
+        let mut at_a_time = limits::RELEASED_AT_FIRST.max(2 * usual).max(waiting / 16);
         queue.add_permits(at_a_time);
-        while queue.available_permits() == 0 && at_a_time < limits::HELD {
+        while queue.available_permits() == 0 && Instant::now() < end {
             sleep(limits::RELEASE_STEP).await;
-            let more = at_a_time.div_ceil(10);
-            queue.add_permits(more);
-            at_a_time += more;
+            if std::mem::replace(&mut waiting, self.waiting()) <= waiting {
+                let more = at_a_time / 8;
+                queue.add_permits(more);
+                at_a_time += more;
+            }
         }
         self.queue.rcu(|current| current.clone().filter(|it| !Arc::ptr_eq(it, queue)));
         queue.close();
+    }
+
+    fn waiting(&self) -> usize {
+        limits::HELD - self.room.available_permits()
     }
 
     fn running(&self) -> usize {

@@ -30,10 +30,14 @@ pub const KEEP_ALIVE: Duration = Duration::from_secs(30);
 pub const KEEP_ALIVE_FROM: Duration = Duration::from_secs(1);
 /// The most requests and connections of one route that wait for a planned move. Further ones are refused.
 pub(crate) const HELD: usize = 4096;
-/// After a hold, this many requests run at a time, or twice as many as before it.
+/// After a hold, at least this many requests run at a time: also twice as many as before it, and a sixteenth of those that wait.
 pub(crate) const RELEASED_AT_FIRST: usize = 8;
-/// Interval at which that number grows by a tenth, until no request waits.
-pub(crate) const RELEASE_STEP: Duration = Duration::from_millis(100);
+/// Interval at which that number grows by an eighth, unless the queue shrinks.
+pub(crate) const RELEASE_STEP: Duration = Duration::from_millis(250);
+/// Time after a hold at which all that still wait go on.
+pub(crate) const RELEASE_WITHIN: Duration = Duration::from_secs(10);
+/// Before a planned move, a database connection is closed once it has been idle for this long.
+pub(crate) const SESSION_IDLE: Duration = Duration::from_millis(200);
 /// Interval at which a hold checks whether requests still run.
 pub(crate) const DRAIN_POLL: Duration = Duration::from_millis(5);
 /// Interval between unanswered keepalive probes.

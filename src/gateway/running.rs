@@ -508,9 +508,12 @@ async fn follow(shared: Arc<GatewayState>, mut table: watch::Receiver<Arc<RouteT
             {
                 tracing::info!(route = %name, "makes new users wait for planned work");
             }
+            let is_database = now.leases.get(&entry.group).is_some_and(|it| it.database.is_some());
             // Released users must find the new route.
             route.follow(entry);
-            route.hold.follow(hold, move || changes.send_modify(|number| *number += 1));
+            route
+                .hold
+                .follow(hold, is_database, move || changes.send_modify(|number| *number += 1));
         }
         for route in mine.values() {
             if let Some(entry) = &*route.entry.borrow() {

@@ -28,6 +28,7 @@ use crate::outbound::{Outbound, Request, ResponseLimits};
 const CONNECT: Duration = Duration::from_secs(10);
 const ORDER: Duration = Duration::from_secs(180);
 const POLLING: RetryPolicy = RetryPolicy::new().backoff(1.3).timeout(Duration::from_secs(80));
+/// Maximum size of a response of the authority, in bytes.
 const RESPONSE_BYTES: usize = 1 << 20;
 
 /// The key of an account. Gateways with the same key can answer each other's challenges.

@@ -97,4 +97,7 @@ class Program:
         for order in self.orders(fault):
             good = [*good, order] if order.status == "200" and order.began >= fault else []
         is_served = len(good) >= in_a_row and time.time() - good[-1].ended < 5
-        return min(it.ended for it in good) - fault if is_served else None
+        if not is_served:
+            return None
+        # An order may only have waited, after an earlier one had slipped through before the fault took effect.
+        return max([min(it.ended for it in good) - fault, *(it.ended - it.began for it in good if it.began < fault + 3)])

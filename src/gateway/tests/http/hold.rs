@@ -5,8 +5,8 @@ use futures_util::FutureExt as _;
 use tokio::task::unconstrained;
 
 use super::*;
-use crate::hold::Hold;
-use crate::limits::{HELD, RELEASED_AT_FIRST};
+use crate::hold::{Activity, Hold};
+use crate::limits::{HELD, RELEASED_AT_FIRST, SESSION_IDLE};
 
 const fn hold(for_ms: u64) -> Option<UserHold> {
     Some(UserHold { id: 7, after_ms: 0, for_ms })
@@ -45,12 +45,12 @@ async fn hold_of_tcp_connections_ends_without_controllers() {
 #[tokio::test]
 async fn hold_refuses_at_its_limit_and_releases_a_few_at_a_time_in_order() {
     let held = Arc::new(Hold::default());
-    held.follow(hold(10_000), || {});
+    held.follow(hold(10_000), false, || {});
     let mut waiting = Vec::from_iter((0..HELD).map(|_| Box::pin(unconstrained(held.pass()))));
     assert!(waiting.iter_mut().all(|it| it.now_or_never().is_none()));
     assert!(matches!(held.pass().now_or_never(), Some(None)));
 
-    held.follow(None, || {});
+    held.follow(None, false, || {});
     let first = in_time(waiting.remove(0)).await;
     let released = Vec::from_iter(waiting.iter_mut().map_while(|it| it.now_or_never()));
     assert!((RELEASED_AT_FIRST - 1..HELD / 2).contains(&released.len()));
@@ -61,4 +61,17 @@ async fn hold_refuses_at_its_limit_and_releases_a_few_at_a_time_in_order() {
     );
     // Requests that never end, such as long polls, keep nobody waiting for good.
     assert!(in_time(&mut waiting[released.len() + 3]).await.is_some());
+}
+
+#[tokio::test]
+async fn database_connection_is_closed_only_after_its_query_is_answered() {
+    let (held, activity) = (Arc::new(Hold::default()), Activity::default());
+    let mut idle = Box::pin(held.idle_before_stop(&activity));
+    activity.client_sent();
+    held.follow(hold(10_000), true, || {});
+    assert!(tokio::time::timeout(3 * SESSION_IDLE, &mut idle).await.is_err());
+    assert_eq!(held.drained(), None);
+    activity.server_sent();
+    in_time(idle).await;
+    until(|| held.drained() == Some(7)).await;
 }
