@@ -55,7 +55,9 @@ struct Archive {
     outranking: Option<u32>,
     /// On a former primary, the files that it still has to archive.
     pending: Vec<String>,
-    /// The reason why the first of them was not archived.
+    /// On a former primary, whether it has yet to tell the new one that the gap is closed.
+    owes_notice: bool,
+    /// The reason why the first pending file was not archived.
     failure: Option<String>,
 }
 
@@ -111,7 +113,10 @@ impl Server {
         if mode != "on" {
             return Ok(());
         }
-        let last = Segment { timeline: ancestor.number, number }.name(size);
+        // A short timeline may not have filled a segment.
+        let timelines = lineage.spans().map(|(timeline, _)| timeline);
+        let owner = timelines.filter(|it| it.begin.0 / size <= number).last().unwrap_or(ancestor);
+        let last = Segment { timeline: owner.number, number }.name(size);
         self.change_archive(|archive| {
             let first = archive.unarchived.take();
             let first_number = first.as_ref().and_then(|it| Segment::parse(it, size));
@@ -128,8 +133,9 @@ impl Server {
     /// Archives what a stopped former primary has not, up to the primary's fork. A failure does not
     /// keep it from becoming the standby.
     pub(super) async fn archive_last_segments(&self, primary: &Primary) -> Result<()> {
+        // A mistake in the settings may be why this server has failed. Its segments are then archived after the repair.
         if self.control_file()?.system() != primary.lineage.system
-            || self.setting_at_start("archive_mode").await? != "on"
+            || self.setting_at_start("archive_mode").await.is_ok_and(|mode| mode != "on")
         {
             return Ok(());
         }
@@ -140,7 +146,7 @@ impl Server {
             |it: &&str| Segment::parse(it, size).is_none_or(|it| it.number < fork.0 / size);
         let mut pending: Vec<String> = ready.filter(is_shared).map(str::to_owned).collect();
         pending.sort();
-        self.change_archive(|archive| archive.pending = pending)?;
+        self.change_archive(|archive| (archive.pending, archive.owes_notice) = (pending, true))?;
         timeout(ARCHIVE_TIME, self.archive_pending(primary)).await.unwrap_or(Ok(()))
     }
 
@@ -157,7 +163,8 @@ impl Server {
         let directory = primary.session.setting("data_directory").await?;
         let path = format!("{directory}/{CLOSED_GAP}").replace('\\', "\\\\").replace('\'', "''");
         let timeline = primary.lineage.current.number;
-        primary.session.run(&format!("COPY (SELECT {timeline}) TO E'{path}'")).await
+        primary.session.run(&format!("COPY (SELECT {timeline}) TO E'{path}'")).await?;
+        self.change_archive(|archive| archive.owes_notice = false)
     }
 
     async fn run_archive_command(&self, name: &str) -> Result<()> {
@@ -210,7 +217,8 @@ impl Server {
         let first = primary.session.row(FIRST_UNARCHIVED).await?.text("segment").to_owned();
         self.change_archive(|archive| archive.unarchived = Some(first))?;
         self.close_gaps(&primary.session).await?;
-        if self.archive()?.pending.is_empty() {
+        let left = self.archive()?;
+        if left.pending.is_empty() && !left.owes_notice {
             Ok(())
         } else {
             self.archive_pending(&primary).await

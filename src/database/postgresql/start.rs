@@ -3,16 +3,18 @@
 use std::fs::OpenOptions;
 use std::io::{Read as _, Seek as _, SeekFrom};
 use std::os::unix::fs::OpenOptionsExt as _;
+use std::time::{Duration, SystemTime};
 
 use tokio::process::Child;
 use tokio::runtime::Handle;
-use tokio::time::sleep;
+use tokio::time::{sleep, timeout};
 
 use super::process::{Phase, SERVER};
 use super::session::Session;
 use super::stop::systemctl;
 use super::{POLL, Result, Server, files};
 use crate::engine::EngineError;
+use crate::tool;
 
 /// The output of a server that has no unit.
 const LOG: &str = "server.log";
@@ -23,8 +25,11 @@ const LOG_BYTES: u64 = 16 << 20;
 /// Number of bytes from the end of PostgreSQL's `server.log` that are searched for an error.
 const LOG_TAIL_BYTES: u64 = 4_096;
 
-/// Number of lines from the end of PostgreSQL's `server.log` that are searched for an error.
-const LOG_TAIL_LINES: usize = 8;
+/// Number of lines from the end of PostgreSQL's log or journal that are searched for an error.
+const LOG_TAIL_LINES: usize = 16;
+
+/// Time for which the agent waits for the journal of a PostgreSQL that did not start.
+const JOURNAL_TIME: Duration = Duration::from_secs(1);
 
 /// A new postmaster. If the step is dropped before a fence could find it, it is killed.
 struct Launch {
@@ -61,7 +66,7 @@ impl Server {
             tracing::warn!(%error, "the package may refuse to start PostgreSQL");
         }
         match &self.settings.unit {
-            Some(unit) => systemctl("start", unit).await.map(drop),
+            Some(unit) => start_unit(unit).await,
             None => self.spawn().await,
         }
     }
@@ -126,13 +131,32 @@ impl Server {
             log.read_to_end(&mut tail)
         });
         let tail = read.map(|_| String::from_utf8_lossy(&tail)).unwrap_or_default();
-        let this_run = tail.lines().rev().take_while(|line| !line.contains("starting PostgreSQL"));
-        let reason = this_run
-            .take(LOG_TAIL_LINES)
-            .find_map(|line| line.split_once("FATAL:").or_else(|| line.split_once("PANIC:")));
-        let reason = reason.map(|(_, text)| format!(" ({})", text.trim())).unwrap_or_default();
+        let reason = fatal_error(&tail).map(|text| format!(" ({text})")).unwrap_or_default();
         EngineError(format!("PostgreSQL did not start{reason}: see {}", path.display()))
     }
+}
+
+/// Starts the server's unit. `systemctl` only says that it has failed, so the error is taken from the journal.
+async fn start_unit(unit: &str) -> Result<()> {
+    let began = SystemTime::UNIX_EPOCH.elapsed().unwrap_or_default().as_secs();
+    let Err(error) = systemctl("start", unit).await else { return Ok(()) };
+    let mut journal = tool::command("journalctl");
+    journal.args(["--quiet", "--output=cat", &format!("--lines={LOG_TAIL_LINES}")]);
+    journal.args([format!("--unit={unit}"), format!("--since=@{began}")]);
+    let lines = timeout(JOURNAL_TIME, tool::output(&mut journal)).await;
+    let lines = lines.ok().and_then(Result::ok).unwrap_or_default();
+    Err(fatal_error(&lines).map_or(error, |text| {
+        EngineError(format!("PostgreSQL did not start ({text}): see the log of {unit}"))
+    }))
+}
+
+/// Returns the error with which the last run in a log has ended.
+fn fatal_error(log: &str) -> Option<&str> {
+    let last_run = log.lines().rev().take_while(|line| !line.contains("starting PostgreSQL"));
+    let mut last_lines = last_run.take(LOG_TAIL_LINES);
+    let found =
+        last_lines.find_map(|line| line.split_once("FATAL:").or_else(|| line.split_once("PANIC:")));
+    found.map(|(_, text)| text.trim())
 }
 
 /// The error for a standby that accepts no connections.

@@ -75,6 +75,32 @@ async fn former_primary_archives_its_last_segments_and_cannot_be_started() {
 
 #[tokio::test]
 #[ignore = "needs PostgreSQL"]
+async fn former_primary_with_a_mistake_in_its_settings_archives_after_the_repair() {
+    let lab = &Lab::new(Style::Plain).await;
+    let Lab { east, west, .. } = lab;
+    let archive = east.home.join("archive");
+    let command = format!("cp %p '{}/%f'", archive.display());
+    restart_with(lab, &[("archive_mode", "on"), ("archive_command", &command)]).await;
+    east.insert(1).await;
+    let segment = east.sql("SELECT pg_walfile_name(pg_switch_wal()) AS it").await;
+    west.catch_up_with(east).await;
+    east.engine.deactivate().await.unwrap();
+    west.activate().await;
+    assert!(concern(west, ConcernKind::Backup).await.contains("may lack"));
+
+    east.server().configure(&[("work_mem", "lots")]).unwrap();
+    east.engine.follow(&east.topology, None).await.unwrap_err();
+    east.server().configure(&[("work_mem", "4MB")]).unwrap();
+    let mut mkdir = east.server().programs().unwrap().as_owner("mkdir");
+    tool::output(mkdir.arg(&archive)).await.unwrap();
+    east.follow().await;
+    east.engine.tend(&east.topology).await.unwrap();
+    assert!(archive.join(segment).exists());
+    assert_eq!(concern(west, ConcernKind::Backup).await, "");
+}
+
+#[tokio::test]
+#[ignore = "needs PostgreSQL"]
 async fn gap_in_the_archive_is_closed_by_a_backup_but_not_by_a_copy_for_the_standby() {
     let lab = &Lab::new(Style::Plain).await;
     let Lab { east, west, .. } = lab;
