@@ -1,6 +1,7 @@
 //! The operator's next step for each fault of a group.
 
 use biplane_kernel::controller::{GroupRow, ReadinessCheck};
+use biplane_kernel::lease::OrderKind;
 use biplane_kernel::ledger::{AlarmKind, Mode};
 use biplane_kernel::policy::DecisionKind;
 use biplane_kernel::switchover::Sleep;
@@ -23,6 +24,7 @@ pub(super) enum Remedy {
     Repair(PlaneName),
     OpenWayIn(PlaneName),
     RepairPath,
+    EndMaintenance { database: ServiceName },
     AcceptLoss { from: PlaneName, to: PlaneName },
     Switch { from: PlaneName },
     Thaw,
@@ -48,6 +50,9 @@ impl Remedy {
         let excluded =
             facts.overview.planes.iter().find(|it| it.name != from && it.drained.is_some());
         let lacks_data = row.database.as_ref().is_some_and(|it| it.guarantee.is_none());
+        let maintained = row.database.as_ref().filter(|it| {
+            it.order.as_ref().is_some_and(|order| order.kind == OrderKind::Maintenance)
+        });
         match DecisionKind::from_name(&row.decision) {
             Some(DecisionKind::Switch) => Self::AwaitFailover,
             Some(DecisionKind::Ask) => Self::Switch { from },
@@ -55,6 +60,10 @@ impl Remedy {
             _ if row.health.values().any(|it| it.sleep == Some(Sleep::Waking)) => Self::AwaitWaking,
             _ if row.health.values().all(|it| fails(it) && it.sleep.is_none()) => {
                 Self::RepairEither
+            }
+            // Not even a forced switch moves a database that is in maintenance.
+            _ if let Some(database) = maintained => {
+                Self::EndMaintenance { database: database.name.clone() }
             }
             _ if let Some(to) = other.filter(|_| lacks_data) => {
                 Self::AcceptLoss { from, to: to.clone() }
@@ -97,6 +106,7 @@ impl Remedy {
             Self::Answer(_)
             | Self::Retry { .. }
             | Self::Resume { .. }
+            | Self::EndMaintenance { .. }
             | Self::AcceptLoss { .. }
             | Self::Thaw
             | Self::Override { .. }
@@ -146,6 +156,9 @@ impl Remedy {
             Self::RepairPath => format!(
                 "check the firewall and the address on that path. If `biplane ready {name}` finds the other plane \
                  ready, `biplane switch {name}` moves the users there"
+            ),
+            Self::EndMaintenance { database } => format!(
+                "it cannot move during its maintenance: finish that work, or end it with `biplane database maintain {database} --end`"
             ),
             Self::AcceptLoss { from, to } => format!(
                 "repair {from}, or accept the loss of data: `biplane switch {name} --to {to} --forced --accept-loss any`"

@@ -65,6 +65,23 @@ fn next_step_names_the_command_an_operator_can_run() {
 }
 
 #[test]
+fn forced_switch_is_not_advised_during_a_maintenance_which_would_refuse_it() {
+    let mut database = json!({
+        "name": "orders", "engine": "postgresql", "max_loss": "none", "adopted": true, "servers": {},
+    });
+    let advice = |database: &Value| {
+        let mut row = row("shop", "down", "up");
+        row["database"] = database.clone();
+        next(row, &[])
+    };
+    assert!(advice(&database).contains("--accept-loss"));
+    database["order"] = json!({
+        "kind": "maintenance", "by": "ann", "reason": "", "until": 0, "unconfirmed": [],
+    });
+    assert!(advice(&database).ends_with("`biplane database maintain orders --end`"));
+}
+
+#[test]
 fn retry_is_suggested_only_for_a_stuck_switchover() {
     let moving = || with(row("shop", "up", "up"), "switchover", "s9-0");
     let stuck = [alarm(AlarmKind::Stuck, "shop", "s9-0 is stuck: not verified in time")];
