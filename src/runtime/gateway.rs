@@ -66,6 +66,9 @@ pub struct RunningGateway {
     renewal: Option<CancellableTask>,
     /// The task that reports the followed routes. It ends before the gateway signs off.
     reporting: Option<CancellableTask>,
+    /// The task that checks and reports the paths. It ends before the ports close, because the
+    /// controllers know this gateway's addresses from the listeners of its last report.
+    checks: Option<CancellableTask>,
     /// Cancels the tasks that run only while the gateway accepts connections, such as reports,
     /// leases and hints (notices to the controllers that connections to a plane fail).
     stop: CancellationToken,
@@ -157,7 +160,7 @@ impl RunningGateway {
             ),
             Arc::clone(&reports),
         );
-        tasks.spawn(stop.clone().run_until_cancelled_owned(checks));
+        let checks = Some(CancellableTask::start(checks));
         let addresses =
             controller_addresses::keep_current(known, Arc::clone(&reports), "gateway.toml");
         tasks.spawn(stop.clone().run_until_cancelled_owned(addresses));
@@ -175,6 +178,7 @@ impl RunningGateway {
             not_renewed,
             renewal: None,
             reporting,
+            checks,
             stop,
             tasks,
             following,
@@ -354,8 +358,11 @@ impl RunningGateway {
         let path = format!("/v1/gateways/{}", self.parts.settings.name);
         let last = self.gateway.farewell();
         let _ = timeout(DEREGISTER_TIMEOUT, self.clients[0].put_json(&path, &last)).await;
-        if !own.is_empty() {
-            withdrawal::await_withdrawal(&self.gateway, &own).await;
+        let is_withdrawn =
+            !own.is_empty() && withdrawal::await_withdrawal(&self.gateway, &own).await;
+        self.stop_checks().await;
+        if is_withdrawn {
+            withdrawal::close_during_hold(&self.gateway).await;
         }
         self.stop_tasks().await;
         let exclusive = self.gateway.exclusive();
@@ -374,6 +381,7 @@ impl RunningGateway {
     /// returns its leases, and serves its open connections until they end or time out.
     pub(super) async fn hand_over(mut self, successor: Successor, stop: &CancellationToken) {
         let pid = successor.pid;
+        self.stop_checks().await;
         self.gateway.close().await;
         // This must precede the successor's ready message, because the service manager trusts only
         // its main process.
@@ -409,6 +417,7 @@ impl RunningGateway {
         tokio::select! {
             () = self.gateway.drained() => {}
             () = tokio::time::sleep(time_limit) => {}
+            never = withdrawal::leave_databases_at_next_stop(&self.gateway) => match never {},
             () = stop.cancelled() => {
                 let _ = timeout(self.parts.stop_timeout, self.gateway.drained()).await;
             }
@@ -423,12 +432,20 @@ impl RunningGateway {
     }
 
     /// Stops all tasks except those that follow routes and relay names.
+    async fn stop_checks(&mut self) {
+        if let Some(checks) = self.checks.take() {
+            checks.end().await;
+        }
+    }
+
     async fn stop_tasks(&mut self) {
         self.stop.cancel();
         self.tasks.close();
         self.tasks.wait().await;
         for task in
-            [self.reporting.take(), self.renewal.take(), self.stored.take()].into_iter().flatten()
+            [self.reporting.take(), self.checks.take(), self.renewal.take(), self.stored.take()]
+                .into_iter()
+                .flatten()
         {
             task.end().await;
         }

@@ -323,6 +323,8 @@ pub const COMPARED_AT_ONCE: usize = 200;
 /// The path report of a gateway, driver or controller is valid for this time. They report every
 /// five seconds.
 pub const PATH_REPORT_LIFE: Duration = Duration::from_secs(20);
+/// Time after its last path report from which a gateway that has signed off should have closed its ports.
+pub(crate) const GATEWAY_GONE: Duration = Duration::from_secs(7);
 /// Maximum number of routes whose paths one gateway checks. Further ones stay unproven.
 pub const ROUTES_CHECKED: usize = 500;
 /// Maximum number of listening addresses in the report of one gateway.

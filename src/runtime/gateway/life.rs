@@ -74,8 +74,17 @@ async fn run_until_stopped(
     running.renew_certificates(FirstOrder::AfterStoredPause).await;
     let listener = settings.data_dir.as_deref().and_then(open_takeover_listener);
     service::ready();
-    let life =
-        GatewayProcess { file, program, metrics, settings, running, watched, seen, retries: false };
+    let life = GatewayProcess {
+        file,
+        program,
+        metrics,
+        settings,
+        running,
+        watched,
+        seen,
+        retries: false,
+        refuses_certificate: false,
+    };
     life.until(stop, signals, listener).await;
     Ok(())
 }
@@ -310,6 +319,8 @@ struct GatewayProcess {
     /// or `token`, or because of a certificate's dates or a missing directory. Such files may work
     /// later without another change, so the reload is retried.
     retries: bool,
+    /// Whether the last reload failed because a certificate that is not valid would have replaced a valid one.
+    refuses_certificate: bool,
 }
 
 impl GatewayProcess {
@@ -339,19 +350,18 @@ impl GatewayProcess {
                     service::ready();
                 }
                 _ = look.tick() => {
-                    let now = stamps(&self.watched).await;
-                    if now != self.seen {
-                        (self.seen, self.retries) = (now, false);
-                        self.reload().await;
-                    } else if self.retries {
-                        self.reload().await;
-                    }
+                    self.reload_if_due().await;
                     self.running.hold_leases_again();
                     published.watch(self.running.gateway(), &self.settings.public_addresses);
                 }
                 Some(()) = signals.replace.recv() => self.start_next(),
                 Some(stream) = accept_takeover_request(listener.as_ref()) => {
-                    tokio::spawn(pass_sockets(self.running.gateway_handle(), stream, ready.clone()));
+                    self.reload_if_due().await;
+                    if self.refuses_certificate {
+                        tracing::error!("refuses a takeover, because the new process would serve a certificate that is not valid: replace that first");
+                    } else {
+                        tokio::spawn(pass_sockets(self.running.gateway_handle(), stream, ready.clone()));
+                    }
                 }
                 Some(successor) = successors.recv() => {
                     // The takeover socket's file belongs to the successor, so do not remove it.
@@ -367,6 +377,17 @@ impl GatewayProcess {
         self.running.leave().await;
     }
 
+    /// Reloads the configuration if a file has changed, or a failed reload may work now.
+    async fn reload_if_due(&mut self) {
+        let now = stamps(&self.watched).await;
+        if now != self.seen {
+            (self.seen, self.retries) = (now, false);
+            self.reload().await;
+        } else if self.retries {
+            self.reload().await;
+        }
+    }
+
     /// Reads the files, tries changed credentials and applies the new settings.
     async fn load(&mut self) -> Result<config::GatewaySettings, Rejection> {
         let file = self.file.clone();
@@ -379,10 +400,9 @@ impl GatewayProcess {
         }
         self.running.may_adopt(&parts).await.inspect_err(|_| self.retries = true)?;
         self.running.change(parts).await.map_err(|error| {
-            self.retries = matches!(
-                error,
-                GatewayError::Tls { why: TlsError::Validity(_), .. } | GatewayError::File { .. }
-            );
+            self.refuses_certificate =
+                matches!(error, GatewayError::Tls { why: TlsError::Validity(_), .. });
+            self.retries = self.refuses_certificate || matches!(error, GatewayError::File { .. });
             error.to_string()
         })?;
         Ok(settings)
@@ -391,6 +411,7 @@ impl GatewayProcess {
     /// Reloads the configuration. An invalid file changes nothing.
     async fn reload(&mut self) {
         let earlier_retries = std::mem::take(&mut self.retries);
+        self.refuses_certificate = false;
         let changed = self.load().await;
         if earlier_retries && self.retries {
             return;

@@ -122,7 +122,7 @@ impl Renewal {
                 Err(why) => {
                     *failures = failures.and(why);
                     let Failures { retry_at, why, .. } = &*failures;
-                    tracing::warn!(name, %retry_at, "gets no certificate: {why}. The name must lead to port 80 of the gateways, and all need the same acme.key. A reload tries again at once");
+                    tracing::warn!(name, %retry_at, "gets no certificate: {why}. A reload tries again at once");
                     let _ = self.store_failures(name, failures).await;
                 }
             }

@@ -40,11 +40,24 @@ def on_gateway(command):
     return work
 
 
+def stop_after_takeover(deployment):
+    """The old process still has the shop's database connections, and the new one is not a child of systemd."""
+    addresses = addresses_in_dns()
+    PLANNED["takeover"](deployment)
+    time.sleep(2)
+    deployment.on("east", "systemctl stop biplane-gateway")
+    require(addresses_in_dns() == {ADDRESS["west"]}, "the stopped gateway is in DNS")
+    require(deployment.on("east", "systemctl show --value --property Result biplane-gateway") == "success\n", "systemd has killed the gateway")
+    deployment.on("east", "systemctl start biplane-gateway")
+    until("the gateway to return", lambda: addresses_in_dns() == addresses)
+
+
 PLANNED = {
     "move-db": move("db"),
     "move-app": move("app"),
     "takeover": on_gateway("systemctl kill --kill-whom=main --signal=USR2 biplane-gateway"),
     "restart": on_gateway("systemctl restart biplane-gateway"),
+    "stop-after-takeover": stop_after_takeover,
 }
 NAMES = [*PLANNED, *OUTAGES]
 
@@ -58,7 +71,7 @@ def planned(deployment, name, times, per_second):
     deployment.switch("app", "east")
     orders, seconds, earlier = [], 0, failovers(deployment)
     # A restart leaves the page at the other gateway, so each needs a new one.
-    for in_a_row in [1] * times if name == "restart" else [times]:
+    for in_a_row in [1] * times if name in ("restart", "stop-after-takeover") else [times]:
         deployment.start_resolver(IN_ORDER)
         with Program(deployment, OPEN_PAGE, f"?every={1000 // per_second}&patience=15000") as page:
             time.sleep(3)
@@ -128,5 +141,5 @@ def quick(deployment):
     # With one address, Chromium needs a minute.
     seconds = outage(deployment, "gateway-crash", [OPEN_PAGE])[OPEN_PAGE]
     require(seconds is not None and seconds < 20 and not failovers(deployment), "the crash of a gateway was an outage")
-    for name, times in ("move-db", 2), ("restart", 1):
+    for name, times in ("move-db", 2), ("stop-after-takeover", 1):
         require(planned(deployment, name, times, per_second=10), "planned work has failed users")

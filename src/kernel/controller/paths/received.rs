@@ -69,6 +69,18 @@ impl PathReports {
         reports.filter(|it| it.kind == CarrierKind::Gateway && !present.contains_key(&it.gateway))
     }
 
+    /// Like [`Self::departed`], without those that may still serve while DNS withdraws them.
+    pub(crate) fn gone<'a>(
+        &'a self,
+        present: &'a GatewaysShown,
+        now: Moment,
+    ) -> impl Iterator<Item = &'a CarrierReport> {
+        let is_silent = move |it: &&CarrierReport| {
+            now.since(self.carriers[&it.gateway].at) >= limits::GATEWAY_GONE
+        };
+        self.departed(present).filter(is_silent)
+    }
+
     /// Returns the unexpired reports of controllers.
     pub(crate) fn controllers(
         &self,

@@ -79,7 +79,7 @@ impl View {
         let own = self.cluster.as_ref().and_then(|config| config.members.get(&self.member));
         let on_one_host = own.is_some_and(|own| is_loopback(&own.member_address.endpoint()));
         let present = || self.gateways.keys().filter_map(|name| self.paths.last_of(name));
-        let departed = self.paths.departed(&self.gateways);
+        let departed = self.paths.gone(&self.gateways, self.made);
         departed
             .flat_map(|report| report.listeners.iter().map(|at| (&report.gateway, at)))
             .filter(|(_, at)| {
