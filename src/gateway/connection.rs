@@ -239,6 +239,7 @@ async fn copy(
             activity.server_sent();
             if let Some(mut visit) = counter.take() {
                 visit.answered(first);
+                running.iter_mut().for_each(Running::end_turn);
             }
         });
         Poll::Ready(match (asked, answered) {

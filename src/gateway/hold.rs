@@ -65,7 +65,14 @@ struct Order {
 pub(super) struct Running {
     _counted: Arc<()>,
     /// Lets the next one in the queue go on.
-    _turn: Option<OwnedSemaphorePermit>,
+    turn: Option<OwnedSemaphorePermit>,
+}
+
+impl Running {
+    /// Lets the next one in the queue go on, although this connection stays open.
+    pub(super) fn end_turn(&mut self) {
+        self.turn = None;
+    }
 }
 
 impl Default for Hold {
@@ -126,7 +133,7 @@ impl Hold {
             }
             None => None,
         };
-        Some(Running { _counted: Arc::clone(&self.running), _turn: turn })
+        Some(Running { _counted: Arc::clone(&self.running), turn })
     }
 
     /// Completes when a connection to a database that is about to stop is idle, and should be closed.

@@ -75,3 +75,18 @@ async fn database_connection_is_closed_only_after_its_query_is_answered() {
     in_time(idle).await;
     until(|| held.drained() == Some(7)).await;
 }
+
+#[tokio::test]
+async fn connection_that_stays_open_lets_the_next_one_go_on_after_its_first_answer() {
+    let held = Arc::new(Hold::default());
+    held.follow(hold(10_000), false, || {});
+    let mut waiting =
+        Vec::from_iter((0..=RELEASED_AT_FIRST).map(|_| Box::pin(unconstrained(held.pass()))));
+    assert!(waiting.iter_mut().all(|it| it.now_or_never().is_none()));
+    held.follow(None, false, || {});
+    let mut first = in_time(waiting.remove(0)).await.unwrap();
+    let mut last = waiting.pop().unwrap();
+    assert!((&mut last).now_or_never().is_none());
+    first.end_turn();
+    assert!(last.now_or_never().is_some());
+}
