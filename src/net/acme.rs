@@ -182,7 +182,10 @@ async fn failed_challenge(order: &mut Order) -> Option<Error> {
     let mut authorizations = order.authorizations();
     let mut authorization = authorizations.next().await?.ok()?;
     let challenges = &authorization.refresh().await.ok()?.challenges;
-    challenges.iter().find_map(|it| it.error.clone()).map(Error::Api)
+    let detail = challenges.iter().find_map(|it| it.error.as_ref()?.detail.as_ref())?;
+    Some(other(format!(
+        "the authority says: {detail}; the name must lead to port 80 of the gateways, and all need the same acme.key"
+    )))
 }
 
 fn other(error: impl ToString) -> Error {

@@ -73,6 +73,18 @@ impl Findings {
     }
 }
 
+/// Returns why a gateway with `acme` would not start, or would get no certificate.
+fn against_acme(file: &GatewayFile) -> Option<String> {
+    let answers = |listen: &Listen| listen.http.is_some() && listen.address.port() == 80;
+    match acme_challenges(file) {
+        Err(error) => Some(error.to_string()),
+        Ok(Some(_)) if !file.settings.listen.iter().any(answers) => Some(
+            "`acme` gets no certificate unless port 80 leads to this gateway: add a listener for it with mode = \"http\"".to_owned(),
+        ),
+        Ok(_) => None,
+    }
+}
+
 /// Returns a warning for each file that cannot be opened, or the warnings of `read` if all can. If
 /// none of the files exists, they may be on another machine, so only that fact is returned.
 fn with_files(
@@ -331,7 +343,7 @@ pub(crate) fn of_gateway(source: &Source<'_>, file: &GatewayFile) -> Findings {
         .iter()
         .filter_map(unusable)
         .chain(endings)
-        .chain(acme_challenges(file).err().map(|it| it.to_string()))
+        .chain(against_acme(file))
         .chain(of_log.map(|it| it.to_string()));
     let of_listeners = of_listeners.chain(ignored::of_listeners(&settings.listen));
     let found = of_token_user(source, &settings.ca, &settings.token)

@@ -31,6 +31,10 @@ pub(super) fn read_gateways(
             let write = "write each gateway once, under the plane at whose site it runs";
             table.fault(&place, key, format!("repeats {twice}"), write);
         }
+        if let Some(any) = addresses.iter().find(|it| it.is_unspecified()) {
+            let write = "write the address at which users reach the gateway";
+            table.fault(&place, key, format!("has {any}, to which no user can connect"), write);
+        }
         gateways.insert(plane.clone(), addresses);
     }
     gateways

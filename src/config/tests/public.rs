@@ -22,6 +22,7 @@ fn mistakes_have_specific_messages() {
         ("gateways = { east = ['192.0.2.1'] }", "has 0 addresses"),
         ("gateways = { east = ['192.0.2.1'], west = ['192.0.2.1'] }", "repeats 192.0.2.1"),
         ("gateways = { east = ['192.0.2.1:443'], west = ['192.0.2.2'] }", "is not an address"),
+        ("gateways = { east = ['0.0.0.0'], west = ['192.0.2.2'] }", "no user can connect"),
         ("public_name = 'https://www.example.com'", "is not a DNS name"),
         ("needs = ['shop']", "is this group itself"),
         ("needs = ['dv']", "there is no group or database `dv`"),
