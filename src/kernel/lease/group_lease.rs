@@ -231,6 +231,11 @@ impl GroupLease {
             })
     }
 
+    /// Returns whether the plane with the lease runs the service.
+    pub(crate) fn is_acting(&self) -> bool {
+        self.active().is_some_and(|(plane, epoch)| self.acting(plane, epoch).1 > 0)
+    }
+
     /// Returns the tombstones, each with the index of the entry that removed the process.
     pub fn buried(&self) -> impl Iterator<Item = (&RegisteredHolder, u64)> {
         self.seats.iter().filter_map(|(holder, known)| match known.standing {

@@ -291,7 +291,10 @@ impl Switchover {
         let before = self.state;
         self.state = before.next(event)?;
         self.stuck_in = (self.state == State::Stuck).then_some(before);
-        if !matches!(self.state, State::Fencing | State::Activating | State::Undoing) {
+        // A move that is routed back has only given its source the lease. Its users wait for the start.
+        if !matches!(self.state, State::Fencing | State::Activating | State::Undoing)
+            && event != Event::UndoRouted
+        {
             self.handover.held_users = None;
         }
         let step = match event {
@@ -321,8 +324,11 @@ impl Switchover {
         Ok(())
     }
 
+    /// Returns whether the hook `undo` is to run. It may release users, so it waits as long as they do.
     pub(crate) const fn is_undo_due(&self) -> bool {
-        self.handover.owes_undo && matches!(self.state, State::Undone | State::Overtaken)
+        self.handover.owes_undo
+            && self.handover.held_users.is_none()
+            && matches!(self.state, State::Undone | State::Overtaken)
     }
 
     /// Records a step, unless the record is full.

@@ -109,7 +109,7 @@ impl Alarming {
             return Vec::new();
         }
         let open = cx.ledger.alarms_kept().open.values().map(|alarm| &alarm.condition);
-        let new = open.filter(|old| old.kind.is_reworded()).filter_map(|old| {
+        let new = open.filter(|old| cx.ledger.rewords(old.kind)).filter_map(|old| {
             let now = conditions.0.get(&(old.kind, old.subject.clone()))?;
             let same = old.text.is(&cx.ledger.bounded(now.text.clone()));
             (!same).then(|| now.clone())

@@ -12,7 +12,7 @@ use super::report::{CarrierReport, ControllerReport, PathResult, WayIn, WayInSta
 use super::survey::{Survey, Target};
 use crate::ledger::{Plane, Withdrawal, WithdrawalCause};
 
-const REPAIR: &str = "start the gateway at that address; if it runs, check its certificate, its `[[listen]]` and the firewalls in front of it";
+const REPAIR: &str = "check that the gateway at that address runs and has a certificate, and then its `[[listen]]` and the firewalls in front of it";
 
 /// A report that arrives so long after another one was also sent after it.
 const HEARD_AFTER: Duration = Duration::from_secs(1);

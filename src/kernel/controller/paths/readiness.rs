@@ -235,7 +235,10 @@ impl<'a> Inspector<'a> {
                 if healthy {
                     all.extend(self.survey.paths(target));
                 }
-                all.extend(self.survey.gateways_ready(target));
+                let gateways = self.survey.gateways_ready(target);
+                // If all gateways fail, the paths name them too.
+                all.retain(|known| gateways.iter().all(|it| it.text != known.text));
+                all.extend(gateways);
                 all.extend(self.survey.carriers(target).filter_map(|it| self.carrier(group, &it)));
                 all.extend(
                     target.wiring.routes.iter().filter_map(|it| self.route(group, target, it)),

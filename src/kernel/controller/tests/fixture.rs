@@ -43,6 +43,23 @@ pub(crate) fn exclusive() -> Cluster {
     settings::exclusive(Mode::Auto, settings::terms())
 }
 
+pub(crate) fn app() -> GroupName {
+    GroupName::new("app").expect("a name")
+}
+
+pub(crate) fn api() -> ServiceName {
+    ServiceName::new("api").expect("a name")
+}
+
+/// Returns the exclusive group `shop`, and the shared group `app` with the service `api`, which needs it.
+pub(crate) fn app_needs_shop() -> Cluster {
+    let (mut cluster, mut settings) = (exclusive(), shared().groups[&shop()].clone());
+    (settings.services, settings.needs) = (vec![api()], vec![shop()]);
+    cluster.services.insert(api(), cluster.services[&web()].clone());
+    cluster.groups.insert(app(), settings);
+    cluster
+}
+
 pub(crate) fn passed(id: EffectId, outcome: ReceiptOutcome) -> Receipt {
     Receipt { id, outcome: Ok(outcome) }
 }

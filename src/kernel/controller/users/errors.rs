@@ -102,6 +102,7 @@ impl UserReports {
                 let is_news = cx.ledger.is_refuted(&group, &plane.name, &gateways)
                     || (is_due
                         && is_proven()
+                        && !records.has_recovered_with_needed(&cx.ledger, &group)
                         && self.failed_database(cx, &group, &plane.name).is_none());
                 is_news.then(|| (plane.name.clone(), gateways, context))
             });

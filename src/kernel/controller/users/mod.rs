@@ -8,3 +8,6 @@ pub(super) mod records;
 pub(super) mod slow;
 pub(super) mod vanished;
 pub(super) mod way_in;
+
+#[cfg(test)]
+mod tests;

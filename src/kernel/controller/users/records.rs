@@ -190,6 +190,19 @@ impl UserRecords {
         })
     }
 
+    /// Returns whether no request has failed since the groups that this one needs have recovered. A
+    /// gateway with few users remembers the earlier failures for minutes.
+    pub(super) fn has_recovered_with_needed(&self, ledger: &Ledger, group: &GroupName) -> bool {
+        let settings = ledger.config().and_then(|it| it.groups.get(group));
+        let needed = settings.into_iter().flat_map(|it| it.needed());
+        let recovered = needed.map(|it| ledger.settled_at(it)).max();
+        let history = self.groups.get(group).map(|it| &it.history).filter(|it| !it.is_empty());
+        history.zip(recovered).is_some_and(|(history, recovered)| {
+            let after = recovered.0 + whole_ms(served::limits::LASTING_AFTER_MOVE) + REPORT_LAG_MS;
+            history.failures(WallTime(after), WallTime(u64::MAX)).is_none()
+        })
+    }
+
     /// Describes the failures that a group's users have had since its route last changed, if they
     /// are too many.
     pub(crate) fn against_stay(&self, cx: &Context, group: &GroupName) -> Option<Reason> {

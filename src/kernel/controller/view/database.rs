@@ -245,6 +245,9 @@ impl<'a> DatabaseView<'a> {
                 advice,
             );
         }
+        if let Some(why) = self.ledger.closed_primary(self.group) {
+            return no(why, "`biplane explain GROUP` shows whether it can fail over");
+        }
         if !server.streaming {
             return no(noted(reasons::data_not_streaming(name, standby, primary)), check);
         }

@@ -13,7 +13,16 @@ use crate::ledger::author::{Attribution, shortened};
 use crate::ledger::round::reports::forget_flaps;
 use crate::ledger::state::{Entry, Ledger};
 use crate::ledger::switchover::budget::reset_budget;
-use crate::ledger::{Applied, EventKind, Outcome, RefusalReason, TEAMS_SINCE, limits};
+use crate::ledger::{
+    ARBITER_SINCE, Applied, EventKind, Outcome, RefusalReason, TEAMS_SINCE, limits,
+};
+
+impl Ledger {
+    /// Returns whether the text of an open alarm of this kind follows its condition.
+    pub(crate) fn rewords(&self, kind: AlarmKind) -> bool {
+        kind.is_reworded() || (kind == AlarmKind::Certificate && self.ruleset() >= ARBITER_SINCE)
+    }
+}
 
 /// Raises and clears alarms for the leader. Raising an open alarm or clearing a closed one does
 /// nothing, except that some kinds have their text updated.
@@ -31,7 +40,7 @@ pub(crate) fn update_alarms(
     for condition in &raised {
         let kind = condition.kind;
         match ledger.alarms_kept().about(kind, &condition.subject).map(|known| known.id) {
-            Some(known) if kind.is_reworded() => {
+            Some(known) if ledger.rewords(kind) => {
                 ledger.alarms.reword(known, ledger.bounded(condition.text.clone()))
             }
             Some(_) => {}

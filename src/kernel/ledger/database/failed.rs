@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use biplane_model::{ConcernKind, DatabaseRole, GroupName, Reason, reasons};
 
-use crate::ledger::Ledger;
+use crate::ledger::{ARBITER_SINCE, Ledger};
 
 /// Time in which health checks confirm an agent's error about its primary, and in which gateways forget the failures
 /// from before a database's failover.
@@ -32,6 +32,14 @@ impl Ledger {
             config.team_of(it).is_none_or(|team| config.team_of(group) == Some(team))
         };
         self.tenures().keys().filter(may_be_used).find_map(|it| self.fault_of_database(it, failing))
+    }
+
+    /// Returns whether a group that this one needs has failed or is moving, which fails its checks on both planes.
+    pub(crate) fn lacks_needed(&self, group: &GroupName) -> bool {
+        let mut needed = self.settings.group(group).into_iter().flat_map(|it| it.needed());
+        self.ruleset() >= ARBITER_SINCE
+            && needed
+                .any(|it| self.in_flight(it) || self.fault_of_database(it, Duration::MAX).is_some())
     }
 
     fn fault_of_database(&self, group: &GroupName, failing: Duration) -> Option<Reason> {

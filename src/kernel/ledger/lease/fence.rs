@@ -20,6 +20,7 @@ use crate::ledger::database::apply::{
 };
 use crate::ledger::lease::state::LeaseStore;
 use crate::ledger::state::{Entry, Ledger};
+use crate::ledger::switchover::user_hold::release_users;
 use crate::ledger::{
     Applied, Cluster, DRILLS_SINCE, EventKind, KINDS_SINCE, Outcome, RefusalReason, Refused,
 };
@@ -135,6 +136,8 @@ pub(crate) fn started(
             change_lease(&mut ledger.leases, entry, &group, |t| t.started(&registered, epoch))
         {
             refused.insert(group, why);
+        } else if ledger.tenure(&group).is_some_and(GroupLease::is_acting) {
+            release_users(ledger, entry, &group);
         }
     }
     for (group, report) in unwell {

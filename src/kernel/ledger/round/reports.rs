@@ -87,7 +87,7 @@ pub(super) fn emit_observer_event(
 /// Records a flap for each service that has just gone down. A plane that flaps too often is
 /// unstable. A change from no data to down is not a flap, because it only means that the observers
 /// are back. Neither is a failure on an excluded plane, where operators restart services on
-/// purpose, or on a standby that may be scaled down.
+/// purpose, on a standby that may be scaled down, or while the service lacks its database.
 fn note_flaps(ledger: &mut Ledger, before: Verdicts) {
     let now = ledger.time;
     let excluded = |ledger: &Ledger, plane: usize| {
@@ -105,6 +105,7 @@ fn note_flaps(ledger: &mut Ledger, before: Verdicts) {
                 || is != Verdict::Down
                 || excluded(ledger, plane)
                 || may_sleep(ledger, &service, plane)
+                || ledger.group_of(&service).is_some_and(|group| ledger.lacks_needed(group))
             {
                 continue;
             }

@@ -14,6 +14,7 @@ use super::kept::SwitchoverKey;
 use super::last_move::keep_last_move;
 use super::passed_over::passed_over_by;
 use super::step::Transition;
+use super::user_hold::release_users;
 use super::wake::wake_for_switchover;
 use crate::ledger::approval::apply::{close_request_on_switchover, end_proposals};
 use crate::ledger::arbiter::steps::{check_holds, check_resume};
@@ -71,6 +72,7 @@ pub(crate) fn begin_switchover(
     switchover
         .advance(Event::Precheck, ledger.time, ledger.wall, entry.term)
         .expect("a planned switchover takes `precheck`: it stands in the table");
+    release_users(ledger, entry, &switchover.group);
     let last = ledger.groups().get(&switchover.group).and_then(|state| state.switchover);
     let now = ledger.time;
     let wall = ledger.wall;

@@ -15,10 +15,12 @@ pub(crate) fn end_switchovers(ledger: &mut Ledger) {
     let wall = ledger.wall;
     let term = ledger.term;
     let open = |it: &Switchover| !it.state.ended() || it.state == State::Stuck;
-    let all = ledger
-        .switchovers()
-        .values()
-        .filter(|it| open(it) || it.handover.owes_after || it.handover.owes_undo);
+    let all = ledger.switchovers().values().filter(|it| {
+        open(it)
+            || it.handover.owes_after
+            || it.handover.owes_undo
+            || it.handover.held_users.is_some()
+    });
     let ids: Vec<SwitchoverId> = all.map(|it| it.id).collect();
     let outcome = ledger.form().of(reasons::ended_by_restore());
     for id in ids {

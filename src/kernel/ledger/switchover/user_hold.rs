@@ -75,3 +75,14 @@ pub(crate) fn hold_users(
     ledger.routing.revise(entry.index);
     entry.applied.push(Applied::Switchover(id));
 }
+
+/// Ends the hold that the group's undone move has left for the start of its source.
+pub(crate) fn release_users(ledger: &mut Ledger, entry: &mut Entry, group: &GroupName) {
+    let undone = ledger.last_switchover(group).filter(|it| it.state == State::Undone);
+    let Some(id) = undone.filter(|it| it.handover.held_users.is_some()).map(|it| it.id) else {
+        return;
+    };
+    ledger.switchovers.change(id, |it| it.handover.held_users = None);
+    ledger.routing.revise(entry.index);
+    entry.applied.push(Applied::Switchover(id));
+}

@@ -2,11 +2,16 @@
 
 use std::net::IpAddr;
 
-use biplane_model::{GroupName, ServiceName};
+use biplane_model::HolderName;
 
 use super::*;
+use crate::controller::lease::waits::LeaseWaits;
+use crate::controller::limits;
 use crate::controller::publish_state::Publishing;
 use crate::controller::users::way_in::propose_withdrawals;
+use crate::lease::{Holder, Run};
+use crate::ledger::Command;
+use crate::switchover::HoldStage;
 
 fn with_all_gateways() -> Fixture {
     let mut cluster = public_site();
@@ -92,13 +97,8 @@ fn gateway_that_is_cut_off_from_the_active_plane_is_withdrawn_only_if_another_st
 
 #[test]
 fn planned_move_holds_dependents_then_its_own_users_and_fences_when_they_have_drained() {
-    let (mut cluster, app) = (exclusive(), GroupName::new("app").unwrap());
-    let (mut settings, service) =
-        (shared().groups[&shop()].clone(), ServiceName::new("api").unwrap());
-    (settings.services, settings.needs) = (vec![service.clone()], vec![shop()]);
-    cluster.services.insert(service, cluster.services[&web()].clone());
-    cluster.groups.insert(app.clone(), settings);
-    let mut f = Fixture::new(Cluster { routes: routed(WEST).routes, ..cluster });
+    let app = app();
+    let mut f = Fixture::new(Cluster { routes: routed(WEST).routes, ..app_needs_shop() });
     f.register();
     gateway_at(&mut f, 0);
     let mut report = f.soft.gateways.last_reports()["east"].report.clone();
@@ -122,4 +122,48 @@ fn planned_move_holds_dependents_then_its_own_users_and_fences_when_they_have_dr
     }
     f.switch(Kind::Forced, State::Prechecking);
     assert!(f.cx.ledger.holds_for_moves().is_empty(), "a replaced move holds nobody");
+}
+
+#[test]
+fn undone_move_holds_its_users_until_the_source_runs_again() {
+    let mut f = Fixture::new(Cluster { routes: routed(WEST).routes, ..exclusive() });
+    f.register();
+    let id = f.switch(Kind::Planned, State::Prechecking).id;
+    f.log(Command::HoldUsers { switchover: id, stage: HoldStage::Own });
+    f.drive_to(State::Fencing);
+    let mut waits = LeaseWaits::default();
+    waits.on_restored(&f.cx);
+    f.pass(f.cx.ledger.tenure(&shop()).unwrap().wait());
+    f.report([Up, Down]);
+    for _ in 0..3 {
+        f.vote([Up, Down]);
+        f.drive(&waits);
+    }
+    assert_eq!(f.switchover().state, State::Undone);
+    assert_eq!(f.cx.ledger.holds_for_moves().len(), 1);
+
+    let revision = f.cx.ledger.revision();
+    f.log(Command::Started {
+        request: f.key(),
+        holder: Holder { name: HolderName::new("db").unwrap(), run: Run(1) },
+        acts: [(shop(), (plane("east"), epoch(&f)))].into(),
+        unwell: BTreeMap::new(),
+    });
+    assert!(f.cx.ledger.holds_for_moves().is_empty());
+    assert!(f.cx.ledger.revision() > revision, "gateways must get a new table");
+}
+
+#[test]
+fn gateway_that_has_signed_off_is_looked_for_only_after_its_last_path_report() {
+    let mut f = with_all_gateways();
+    let farewell = GatewayReport {
+        groups: BTreeMap::new(),
+        ..f.soft.gateways.last_reports()["east"].report.clone()
+    };
+    f.soft.gateways.on_report(&f.cx, &mut f.out, farewell, CarrierKind::Gateway);
+    let departed =
+        |f: &Fixture| f.soft.paths.reports().gone(&f.soft.gateways.shown(), f.cx.now).count();
+    assert_eq!(departed(&f), 0, "it serves on while DNS withdraws it");
+    f.pass(limits::GATEWAY_GONE);
+    assert_eq!(departed(&f), 1);
 }
