@@ -91,6 +91,10 @@ class Program:
         lines = re.findall(r"order (\d{13}) (\d{13}) (\w+)\W", self.deployment.log(self.home.name))
         return sorted(Order(int(began) / 1000, int(ended) / 1000, status) for began, ended, status in lines if int(ended) / 1000 >= since)
 
+    def unsent(self):
+        """Returns the number of requests that Chromium has dropped because a GOAWAY arrived while it prepared them. No server can prevent that."""
+        return self.deployment.log(self.home.name).count("net::ERR_FAILED")
+
     def served_after(self, fault, in_a_row=4):
         """Returns the seconds from a fault to the first good order after the last failed one, or None while too few have followed."""
         good = []

@@ -13,13 +13,18 @@ let unread = "";
 stdio[4].on("data", bytes => {
   const messages = (unread + bytes).split("\0");
   unread = messages.pop();
-  messages.map(text => JSON.parse(text)).forEach(({ id, result }) => callers[id]?.(result));
+  for (const { id, result, method, params } of messages.map(text => JSON.parse(text))) {
+    callers[id]?.(result);
+    // A page sees only a TypeError. This names the network error.
+    if (method === "Log.entryAdded") console.log(`browser ${Date.now()} ${params.entry.text}`);
+  }
 });
 const call = (method, params, sessionId) =>
   new Promise(resolve => stdio[3].write(JSON.stringify({ id: callers.push(resolve) - 1, method, params, sessionId }) + "\0"));
 
 const target = await call("Target.createTarget", { url: "about:blank" });
 const { sessionId } = await call("Target.attachToTarget", { ...target, flatten: true });
+await call("Log.enable", {}, sessionId);
 console.log("the visitor waits");
 await once(process.stdin, "data");
 for (;;) {
