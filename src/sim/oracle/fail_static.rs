@@ -9,6 +9,7 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use biplane_kernel::controller::View;
+use biplane_kernel::ledger::Cluster;
 use biplane_model::{Epoch, GroupName, PlaneName, Route};
 
 use super::{Book, Finding, Oracle};
@@ -19,8 +20,7 @@ use crate::queue::Micros;
 #[derive(Clone, Debug)]
 struct PublishedRoutes {
     routes: Arc<BTreeMap<GroupName, Route>>,
-    /// The planes of its configuration, in order.
-    planes: Vec<PlaneName>,
+    cluster: Option<Arc<Cluster>>,
 }
 
 /// The routes published so far.
@@ -58,11 +58,8 @@ impl Oracle for FailStatic {
                 self.leads.entry(key).or_insert_with(|| route.plane.clone());
             }
         }
-        let planes = view.cluster.iter().flat_map(|cluster| &cluster.planes);
-        let shown = PublishedRoutes {
-            routes: Arc::clone(&view.routes),
-            planes: planes.map(|plane| plane.name.clone()).collect(),
-        };
+        let shown =
+            PublishedRoutes { routes: Arc::clone(&view.routes), cluster: view.cluster.clone() };
         self.nodes.insert(node, shown);
         Ok(())
     }
@@ -70,7 +67,12 @@ impl Oracle for FailStatic {
     fn answered(&mut self, node: usize, group: &GroupName, plane: Option<usize>) -> Finding {
         let Some(last) = self.nodes.get(&node) else { return Ok(()) };
         let Some(shown) = last.routes.get(group).map(|route| &route.plane) else { return Ok(()) };
-        match plane.and_then(|place| last.planes.get(place)) {
+        let Some(cluster) = &last.cluster else { return Ok(()) };
+        // An address of `gateways` serves either plane. `never_older` checks which are given out.
+        if cluster.groups.get(group).is_some_and(|it| !it.gateways.is_empty()) {
+            return Ok(());
+        }
+        match plane.and_then(|place| cluster.planes.get(place)).map(|it| &it.name) {
             // While its node is cut off, a DNS server may follow a newer route from another node.
             Some(answered) if answered != shown && !self.is_newer(last, group, answered) => {
                 Err(format!(

@@ -46,6 +46,7 @@ pub(super) const FAKED: &[&str] = &[
     "BiplaneOverloaded",
     "BiplanePathBroken",
     "BiplanePlaneWorse",
+    "BiplanePublicCertificate",
     "BiplaneQuestionStaysOpen",
     "BiplaneQueueDrops",
     "BiplaneRestore",
