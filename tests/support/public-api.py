@@ -90,6 +90,12 @@ def built_by_programs(library, openapi):
     return {library.name(item) for item in found.values() if item.kind in ("struct", "enum")}
 
 
+def is_announced_list(path, old, new, changelog):
+    """Returns whether an enum's list of its variants has grown, and the changelog says so."""
+    before, after = (re.fullmatch(r"assoc_const \[Self (\d+)\]", shape) for shape in (old, new))
+    return path.endswith("::ALL") and before and after and int(before[1]) < int(after[1]) and f"`{'::'.join(path.split('::')[-2:])}`" in changelog
+
+
 def breaks(old, new, fixed, changelog):
     """Yields each broken promise.
 
@@ -103,13 +109,16 @@ def breaks(old, new, fixed, changelog):
     ['a::E::V: is new. Name it as `E::V` under "Unreleased" in docs/CHANGELOG.md']
     >>> list(breaks(old, grown, {"a::B"}, "`B.y`, `E::V`"))
     ['a::B.y: is new in a request body or in settings. Put it into a new type']
+    >>> lists = [{"a::E::ALL": f"assoc_const [Self {length}]"} for length in (1, 2)]
+    >>> [len(list(breaks(*pair, set(), text))) for pair, text in ((lists, "`E::ALL`"), (lists, ""), (lists[::-1], "`E::ALL`"))]
+    [0, 1, 1]
     >>> list(breaks({}, {"config::File": "exhaustive named struct"}, set(), ""))
     ['config::File: is new. Mark it #[non_exhaustive], so that it can grow']
     """
     for path, shape in sorted(old.items()):
         if path not in new:
             yield f"{path}: no longer exists"
-        elif shape and new[path] != shape:
+        elif shape and new[path] != shape and not is_announced_list(path, shape, new[path], changelog):
             yield f"{path}: was `{shape}`, and is now `{new[path] or 'internal'}`"
     for path in sorted(new.keys() - old.keys()):
         if re.fullmatch(r"(config|edge::api)::\w+", path) and new[path].startswith("exhaustive"):

@@ -91,6 +91,7 @@ mod tests {
         for second in 0..110 {
             f.pass(Duration::from_secs(1));
             report.totals.users.requests += u64::from(has_request(second));
+            report.totals.waited_us = report.totals.users.requests * 1_000;
             let records =
                 json!({ "gateway": "front", "incarnation": 1, "groups": { "shop": report } });
             f.soft.served.on_records(&f.cx, serde_json::from_value(records).unwrap());

@@ -142,10 +142,12 @@ fn undone_move_holds_its_users_until_the_source_runs_again() {
     assert_eq!(f.switchover().state, State::Undone);
     assert_eq!(f.cx.ledger.holds_for_moves().len(), 1);
 
+    // The fence has waited for the first agent's lease, and then forgotten that agent.
+    f.register_agent("db-2", "east");
     let revision = f.cx.ledger.revision();
     f.log(Command::Started {
         request: f.key(),
-        holder: Holder { name: HolderName::new("db").unwrap(), run: Run(1) },
+        holder: Holder { name: HolderName::new("db-2").unwrap(), run: Run(1) },
         acts: [(shop(), (plane("east"), epoch(&f)))].into(),
         unwell: BTreeMap::new(),
     });
