@@ -8,7 +8,9 @@ use std::sync::Arc;
 use axum::extract::State;
 use axum::response::Response;
 use biplane_kernel::controller::Action;
-use biplane_kernel::lease::{DatabaseReport, Holder, Renewal, Run, TenureError, Unwell};
+use biplane_kernel::lease::{
+    DatabaseReport, Holder, ProcessReport, Renewal, Run, StoreReports, TenureError, Unwell,
+};
 use biplane_kernel::ledger::RefusalReason;
 use biplane_model::{Epoch, GroupName, HolderName, HostName, PlaneName};
 use serde::{Deserialize, Serialize};
@@ -57,6 +59,56 @@ pub struct StartedBody {
     /// The groups whose service it started and that are unhealthy.
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
     pub unwell: BTreeMap<GroupName, Unwell>,
+}
+
+/// Like [`StartedBody`], with the state of applications' processes.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schemas", derive(schemars::JsonSchema))]
+#[serde(deny_unknown_fields)]
+#[non_exhaustive]
+pub struct ProcessesBody {
+    /// The holder that sends the request.
+    pub holder: Holder,
+    /// The groups whose service it runs, each with the plane and the epoch.
+    #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
+    pub acts: BTreeMap<GroupName, (PlaneName, Epoch)>,
+    /// The groups whose service it started and that are unhealthy.
+    #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
+    pub unwell: BTreeMap<GroupName, Unwell>,
+    /// The state of each group's processes. It needs ruleset 14.
+    #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
+    pub processes: BTreeMap<GroupName, ProcessReport>,
+}
+
+impl ProcessesBody {
+    pub const fn new(holder: Holder, processes: BTreeMap<GroupName, ProcessReport>) -> Self {
+        Self { holder, acts: BTreeMap::new(), unwell: BTreeMap::new(), processes }
+    }
+}
+
+/// Like [`DatabaseReportBody`], with the state of each store.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schemas", derive(schemars::JsonSchema))]
+#[serde(deny_unknown_fields)]
+#[non_exhaustive]
+pub struct StoresReportBody {
+    /// The agent that sends the request.
+    pub holder: Holder,
+    /// The group of the database.
+    pub group: GroupName,
+    pub report: Box<DatabaseReport>,
+    /// Each store of a group that has several, or has files. It needs ruleset 14.
+    #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
+    pub stores: StoreReports,
+}
+
+impl StoresReportBody {
+    pub fn new(
+        DatabaseReportBody { holder, group, report }: DatabaseReportBody,
+        stores: StoreReports,
+    ) -> Self {
+        Self { holder, group, report, stores }
+    }
 }
 
 /// Body of `PUT /v1/holders/{name}/database`.
@@ -173,9 +225,9 @@ pub(super) async fn started(
     Named(name): Named,
     payload: Payload,
 ) -> Result<Response, Problem> {
-    let StartedBody { holder, acts, unwell } = payload.json(REPORT_BYTES).await?;
+    let ProcessesBody { holder, acts, unwell, processes } = payload.json(REPORT_BYTES).await?;
     check_holder(&name, &holder)?;
-    command(&state, &principal, Action::Started { holder, acts, unwell }).await
+    command(&state, &principal, Action::Started { holder, acts, unwell, processes }).await
 }
 
 /// `PUT /v1/holders/{name}/database`.
@@ -185,9 +237,9 @@ pub(super) async fn database(
     Named(name): Named,
     payload: Payload,
 ) -> Result<Response, Problem> {
-    let DatabaseReportBody { holder, group, report } = payload.json(BODY_BYTES).await?;
+    let StoresReportBody { holder, group, report, stores } = payload.json(BODY_BYTES).await?;
     check_holder(&name, &holder)?;
-    command(&state, &principal, Action::Database { holder, group, report }).await
+    command(&state, &principal, Action::Database { holder, group, report, stores }).await
 }
 
 /// `PUT /v1/holders/{name}/return`.

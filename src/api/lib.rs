@@ -96,7 +96,8 @@ pub use evacuation::{
 };
 pub use events::EventsBody;
 pub use holder::{
-    DatabaseReportBody, LeasesBody, RegisterBody, RenewBody, ReturnBody, StartedBody,
+    DatabaseReportBody, LeasesBody, ProcessesBody, RegisterBody, RenewBody, ReturnBody,
+    StartedBody, StoresReportBody,
 };
 pub use intervene::InterveneBody;
 pub use lifecycle::FinishBody;

@@ -123,7 +123,9 @@ impl Scope<'_> {
             | Action::Database { group, .. } => self.group(group),
             Action::Register { groups, .. } => self.groups(groups),
             Action::Renew(renewals) => self.groups(renewals.iter().map(|it| &it.group)),
-            Action::Started { acts, unwell, .. } => self.groups(acts.keys().chain(unwell.keys())),
+            Action::Started { acts, unwell, processes, .. } => {
+                self.groups(acts.keys().chain(unwell.keys()).chain(processes.keys()))
+            }
             Action::Return { fences, resigns, .. } => self.groups(fences.keys().chain(resigns)),
 
             // A dry run shows nothing that a viewer cannot read.

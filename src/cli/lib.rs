@@ -17,6 +17,7 @@ mod console;
 mod database;
 pub mod demo;
 pub mod exit;
+mod files;
 mod help;
 pub mod inspect;
 mod login;
@@ -120,6 +121,9 @@ pub enum Command {
     /// Check, maintain, restart, rebuild or rejoin a database
     #[command(subcommand)]
     Database(database::DatabaseCommand),
+    /// List, restore or discard the files that only this host had
+    #[command(subcommand)]
+    Files(files::FilesCommand),
     /// Run a failover drill to the other plane and back
     #[command(subcommand)]
     Drill(operate::drill::DrillCommand),
@@ -319,6 +323,7 @@ fn run(command: Command, context: &Context) -> Result<Exit, Failure> {
         Command::Switchover(command) => operate::switchover::run(command, context),
         Command::Holder(command) => operate::holder::run(command, context),
         Command::Database(command) => database::run(command, context),
+        Command::Files(command) => files::run(&command, context),
         Command::Drill(command) => operate::drill::run(command, context),
         Command::Shift(command) => operate::shift::run(command, context),
         Command::Member(command) => member::run(command, context),

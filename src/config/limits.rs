@@ -95,6 +95,7 @@ times! {
     ABORT_WITHIN = "groups.abort.within", None, ms(100), ms(86_400_000);
     HOOK_BEFORE = "groups.hooks.before_timeout", Some(ms(30_000)), ms(100), ms(3_600_000);
     HOOK_AFTER = "groups.hooks.after_timeout", Some(ms(30_000)), ms(100), ms(3_600_000);
+    HOOK_JOURNEY = "groups.hooks.journey_timeout", Some(ms(30_000)), ms(100), ms(3_600_000);
     HOOK_WAKE = "groups.hooks.wake_timeout", Some(ms(30_000)), ms(100), ms(3_600_000);
     WAKE_WITHIN = "groups.hooks.wake_within", Some(ms(300_000)), ms(1_000), ms(3_600_000);
     REPLICATION_TIMEOUT = "groups.replication.timeout", Some(ms(5_000)), ms(100), ms(600_000);
@@ -119,6 +120,8 @@ times! {
     FREEZE_LASTS = "freezes.lasts", None, ms(60_000), ms(2_678_400_000);
     SERVFAIL = "zones.cut_off.servfail", None, ms(1000), ms(604_800_000);
     FIRST_FENCE = "agent.first_fence", Some(ms(10_000)), ms(100), ms(3_600_000);
+    AGENT_START_TIMEOUT = "agent.groups.start_timeout", Some(ms(45_000)), ms(100), ms(3_600_000);
+    AGENT_STOP_TIMEOUT = "agent.groups.stop_timeout", Some(ms(45_000)), ms(100), ms(240_000);
     AGENT_CHECK_INTERVAL = "agent.groups.check_interval", Some(ms(10_000)), ms(100), ms(3_600_000);
     WATCHDOG_TIMEOUT = "agent.watchdog_timeout", None, ms(1000), ms(3_600_000);
     CONNECT_TIMEOUT = "gateway.connect_timeout", Some(ms(250)), ms(10), ms(10_000);

@@ -11,6 +11,7 @@ use biplane_model::{
     PlaneName, Promotions,
 };
 
+use crate::files::{Files, FilesSettings};
 use crate::mysql::{Mysql, MysqlSettings};
 use crate::patroni::{Patroni, PatroniSettings};
 use crate::postgresql::{Postgresql, PostgresqlSettings};
@@ -21,6 +22,7 @@ pub enum EngineSettings {
     Postgresql(PostgresqlSettings),
     Mysql(MysqlSettings),
     Patroni(PatroniSettings),
+    Files(FilesSettings),
 }
 
 impl EngineSettings {
@@ -29,6 +31,7 @@ impl EngineSettings {
             Self::Postgresql(_) => EngineKind::Postgresql,
             Self::Mysql(_) => EngineKind::Mysql,
             Self::Patroni(_) => EngineKind::Patroni,
+            Self::Files(_) => EngineKind::Files,
         }
     }
 
@@ -40,6 +43,7 @@ impl EngineSettings {
             Self::Postgresql(settings) => Arc::new(Postgresql::new(settings, context)),
             Self::Mysql(settings) => Arc::new(Mysql::new(settings, context)),
             Self::Patroni(settings) => Arc::new(Patroni::new(settings, context)),
+            Self::Files(settings) => Files::open(settings, context.directory),
         }
     }
 }

@@ -9,6 +9,7 @@
 )]
 
 mod engine;
+pub mod files;
 mod login;
 pub mod mysql;
 pub mod patroni;

@@ -5,10 +5,10 @@ pub use biplane_config::{
     text_of, with_members_of,
 };
 pub use biplane_runtime::config::{
-    AgentDatabase, AgentSettings, BackupSettings, ClientSettings, Credential, DriverSettings,
-    GatewayFile, GatewaySettings, Hooks, KillHooksBy, LocalNotify, LogSettings, NodeSettings,
-    ObserverSettings, PullSettings, SecondarySettings, parse_agent, parse_client, parse_driver,
-    parse_gateway, parse_gateway_file, parse_node, parse_observer,
+    AgentDatabase, AgentFile, AgentSettings, BackupSettings, ClientSettings, Credential,
+    DriverSettings, GatewayFile, GatewaySettings, Hooks, KillHooksBy, LocalNotify, LogSettings,
+    NodeSettings, ObserverSettings, PullSettings, SecondarySettings, parse_agent, parse_agent_file,
+    parse_client, parse_driver, parse_gateway, parse_gateway_file, parse_node, parse_observer,
 };
 
 pub mod cluster {

@@ -207,10 +207,11 @@ pub mod api {
         EvacuationBegun, EvacuationPlan, EventsBody, FinishBody, FreezeBody, Grant, HashToken,
         HealthPeriod, InterveneBody, Issuer, LeasesBody, Limits, LoginLink, MaintenanceBody,
         MarkKind, MoveBody, NamesBody, NamesWanted, NewTeamToken, NewToken, OidcSettings,
-        PartiesBody, Period, Problem, ProblemKind, ROUTES, ReadConfig, ReadModel, ReasonBody,
-        ReceiverTest, Recorded, Records, RegisterBody, RejoinBody, RenewBody, ReplaceBody,
-        ReturnBody, Route, RouteChange, ServiceInGroup, ShiftBegun, ShiftBody, SingleSignOn,
-        StandbyBody, StartedBody, SwitchBody, TokenShown, Visit, Whoami, roles_page, serve,
+        PartiesBody, Period, Problem, ProblemKind, ProcessesBody, ROUTES, ReadConfig, ReadModel,
+        ReasonBody, ReceiverTest, Recorded, Records, RegisterBody, RejoinBody, RenewBody,
+        ReplaceBody, ReturnBody, Route, RouteChange, ServiceInGroup, ShiftBegun, ShiftBody,
+        SingleSignOn, StandbyBody, StartedBody, StoresReportBody, SwitchBody, TokenShown, Visit,
+        Whoami, roles_page, serve,
     };
     pub use biplane_kernel::rotation::{Party, PartyKind};
 

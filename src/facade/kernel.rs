@@ -89,9 +89,9 @@ pub mod controller {
         RequiredTarget, Response, RoundTrips, RoutePaths, RouteTable, SecondaryChecked,
         SerialQuestion, ServedZones, ServerSummary, ServiceMeasured, ServiceOnPlane, ServiceStatus,
         ShiftPlan, ShiftReport, ShiftRequest, SiteRoundTrip, Size, SoFar, StartError, Status,
-        StepRecord, StoreTrouble, SwitchKind, SwitchRequest, SwitchoverRecord, Traffic,
-        UnreturnedStatus, UpgradeShown, UpgradeStatus, UpkeepReport, UserCounts, UserRates, View,
-        Wiring,
+        StepRecord, StoreSummary, StoreTrouble, SwitchKind, SwitchRequest, SwitchoverRecord,
+        Traffic, UnreturnedStatus, UpgradeShown, UpgradeStatus, UpkeepReport, UserCounts,
+        UserRates, View, Wiring,
     };
     pub use biplane_model::{Expiry, RouteEntry, UserHold, WatchedCertificate};
 
@@ -542,9 +542,10 @@ pub mod lease {
         Agent, AgentInput, AgentOutput, CheckRule, Database, DatabaseEntry, DatabaseOrder,
         DatabaseReport, DatabaseSetup, DeviceRequestId, Enforcement, Exclusive, Fence, FenceEntry,
         FenceTimes, FencedBy, GroupLease, HeldLease, Holder, HolderAction, HookKind, KeptBound,
-        LeaseEntry, LeaseRecord, OrderKind, ParseRunError, PeerReply, PeerRequest, Phase, Proof,
-        Refusal, RegisteredHolder, Registration, RegistrationState, Rejoin, Renewal, RenewalReply,
-        RenewalTimeouts, ReplicationReport, RestoredFence, Run, RunPermit, TenureError, Terms,
+        LeaseEntry, LeaseRecord, OrderKind, ParseRunError, PeerReply, PeerRequest, Phase,
+        ProcessOrder, ProcessReport, ProcessState, Proof, Refusal, RegisteredHolder, Registration,
+        RegistrationState, Rejoin, Renewal, RenewalReply, RenewalTimeouts, ReplicationReport,
+        RestoredFence, Run, RunPermit, Store, StoreProgress, StoreReport, TenureError, Terms,
         TermsError, Unwell, answer,
     };
     pub use biplane_model::{
@@ -1065,9 +1066,9 @@ pub mod switchover {
         AcceptedLoss, BrokenPlane, DONE_STEPS, DataLoss, Delay, Event, FORCED_STEPS,
         FORCED_STEPS_EXCLUSIVE, FailedCheck, Fencing, Guards, Handover, Hook, HookNote, HookNotes,
         HookProgram, Hooks, IllegalEvent, Impact, Intervention, Kind, KnownLag, LastWaking, Origin,
-        PLANNED_STEPS, PLANNED_STEPS_EXCLUSIVE, Replication, Sleep, State, StepTime, Switchover,
-        TABLE, Wake, WakeHookResult, Waking, WakingCause, Wakings, WorsePlane, forced_skips,
-        lag_in_words, parse_lag, picture,
+        PLANNED_STEPS, PLANNED_STEPS_EXCLUSIVE, Replication, Sleep, State, StepTime, StoreLoss,
+        Switchover, TABLE, Wake, WakeHookResult, Waking, WakingCause, Wakings, WorsePlane,
+        forced_skips, lag_in_words, parse_lag, picture,
     };
 
     #[doc(hidden)]

@@ -4,7 +4,8 @@ pub use biplane_runtime::Process;
 
 pub mod agent {
     pub use biplane_runtime::agent::{
-        AgentError, GuardCommand, PreflightError, preflight, run, run_guard, run_guarded,
+        AgentError, AgentSource, GuardCommand, PreflightError, preflight, preflight_file, run,
+        run_file, run_guard, run_guard_of, run_guarded,
     };
 }
 

@@ -173,6 +173,7 @@ mod tests {
             former_groups: Vec::new(),
             hold: None,
             gateways: Vec::new(),
+            no_fallback: false,
         };
         RouteTable {
             revision: 1,
@@ -281,6 +282,7 @@ mod tests {
                 former_groups: Vec::new(),
                 hold: None,
                 gateways: Vec::new(),
+                no_fallback: false,
             };
             (ServiceName::new(&format!("r{number}")).expect("a good name"), entry)
         };

@@ -5,7 +5,7 @@ use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 
 use arc_swap::ArcSwapOption;
-use biplane_kernel::ledger::limits::USERS_HELD;
+use biplane_kernel::ledger::limits::USERS_HELD_FOR_RESTART;
 use biplane_model::UserHold;
 use tokio::sync::{OwnedSemaphorePermit, Semaphore, watch};
 use tokio::time::{Instant, sleep, timeout};
@@ -103,7 +103,7 @@ impl Hold {
         }
         *order = Some(Order { id, is_drained: false, _release: ended.clone().drop_guard() });
         let [after, longest] =
-            [after_ms, for_ms].map(|ms| Duration::from_millis(ms).min(USERS_HELD));
+            [after_ms, for_ms].map(|ms| Duration::from_millis(ms).min(USERS_HELD_FOR_RESTART));
         tokio::spawn(async move {
             let mut usual = 0;
             let holding = async {

@@ -77,7 +77,7 @@ pub(super) async fn current(route: &CarriedRoute) -> Option<Arc<RouteEntry>> {
     Box::pin(first).await
 }
 
-/// Returns the plane to try first, and the fallback. An exclusive group has no fallback.
+/// Returns the plane to try first, and the fallback. An exclusive group has none, and `fallback = false` forbids it.
 /// `headers` are those of the request, in `http` mode.
 pub(super) fn planes<'a>(
     route: &CarriedRoute,
@@ -91,6 +91,9 @@ pub(super) fn planes<'a>(
     let sticky = entry.affinity.sticky.as_ref().filter(|_| entry.share > 0);
     let key = sticky.zip(headers).and_then(|(sticky, headers)| sticky::value(sticky, headers));
     let first = entry.plane_of_user(client, key);
+    if entry.no_fallback {
+        return (first, None);
+    }
     match entry.upstream.keys().find(|plane| **plane != *first) {
         // While a shift or drill compares the planes, each plane must get its own clients, so
         // neither is skipped.

@@ -171,6 +171,7 @@ mod tests {
             former_groups: Vec::new(),
             hold: None,
             gateways: Vec::new(),
+            no_fallback: false,
         };
         let route = |name: &&str| (ServiceName::new(name).expect("a good name"), entry(name));
         RouteTable {

@@ -175,6 +175,7 @@ impl World {
             former_groups: Vec::new(),
             hold: None,
             gateways: Vec::new(),
+            no_fallback: false,
         };
         change(&mut entry);
         let counting = RouteEntry {

@@ -25,6 +25,8 @@ named! {
         Patroni = "patroni",
         /// The user's own hooks.
         Hooks = "hooks",
+        /// Directories that rsync copies.
+        Files = "files",
     }
 }
 

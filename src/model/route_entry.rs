@@ -77,6 +77,9 @@ pub struct RouteEntry {
     /// The group's `gateways` that are not withdrawn, in the order of a DNS answer.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub gateways: Vec<IpAddr>,
+    /// Whether gateways send no request or copy to a plane that has no share of the users.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub no_fallback: bool,
 }
 
 /// An order to make a route's new connections and requests wait. Its times count from the moment at

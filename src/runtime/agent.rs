@@ -7,12 +7,16 @@
 mod access;
 mod database;
 mod disk;
+mod group;
 mod guard;
 mod hooks;
 mod isolation;
 mod listen;
+mod reload;
 mod responder;
+mod set_aside;
 mod unheld;
+mod units;
 mod watchdog;
 
 use std::collections::{BTreeMap, BTreeSet};
@@ -23,20 +27,26 @@ use biplane_api::client::{KnownControllers, NewestLog, Watch, WatchEvent};
 use biplane_io::agent::{AgentStoreError, FenceStore, NoCgroup, PeerKey, WatchdogError};
 use biplane_io::packet_filter::{GateError, KernelGate};
 use biplane_io::telemetry::Metrics;
-use biplane_kernel::lease::{Agent, AgentInput, AgentOutput, Holder, HookKind, PeerRequest, Run};
+use biplane_kernel::lease::{
+    Agent, AgentInput, AgentOutput, Holder, HookKind, LeaseEntry, PeerRequest, Run,
+};
 use biplane_model::{Epoch, GroupName, HolderName, Moment};
 use biplane_net::identity::IdentityError;
 
-use crate::config::AgentSettings;
-use database::{Databases, Extent, LeaseRecords, PeerAsker};
-pub use database::{PreflightError, preflight};
+use crate::config::{AgentFile, AgentSettings};
+use database::{Extent, LeaseRecords, PeerAsker};
+pub use database::{PreflightError, preflight, preflight_file};
 use disk::DiskWatch;
+use group::Groups;
 use guard::GuardKeeper;
-pub use guard::{GuardCommand, run_guard};
+pub use guard::{GuardCommand, run_guard, run_guard_of};
 use hooks::{HookOrder, HookRunner};
 use listen::listen;
-use responder::AgentResponder;
-use tokio::sync::mpsc;
+use reload::Addition;
+pub use reload::AgentSource;
+use responder::{AgentResponder, Held};
+pub use set_aside::{FileStore, Restored};
+use tokio::sync::{mpsc, watch};
 use tokio_util::sync::CancellationToken;
 use tokio_util::task::TaskTracker;
 use unheld::UnholdableGroups;
@@ -96,7 +106,7 @@ pub fn run(
     metrics: Option<Metrics>,
     stop: CancellationToken,
 ) -> crate::Process<'static, AgentError> {
-    Box::pin(run_until_stopped(settings, None, metrics, stop))
+    Box::pin(run_until_stopped(settings.into(), None, None, metrics, stop))
 }
 
 /// Like [`run`], but an agent with a database starts its guard with `guard`. When `stop` is
@@ -107,18 +117,33 @@ pub fn run_guarded(
     metrics: Option<Metrics>,
     stop: CancellationToken,
 ) -> crate::Process<'static, AgentError> {
-    let guard = (!settings.databases.is_empty()).then_some(guard);
-    Box::pin(run_until_stopped(settings, guard, metrics, stop))
+    Box::pin(run_until_stopped(settings.into(), Some(guard), None, metrics, stop))
+}
+
+/// Like [`run_guarded`], with all settings of the file. On SIGHUP, the agent takes up the groups that were added to it.
+pub fn run_file(
+    file: AgentFile,
+    source: AgentSource,
+    metrics: Option<Metrics>,
+    stop: CancellationToken,
+) -> crate::Process<'static, AgentError> {
+    let guard = (source.guard)(&source.path, &source.text);
+    Box::pin(run_until_stopped(file, Some(guard), Some(source), metrics, stop))
 }
 
 async fn run_until_stopped(
-    settings: AgentSettings,
+    file: AgentFile,
     guard: Option<GuardCommand>,
+    source: Option<AgentSource>,
     metrics: Option<Metrics>,
     stop: CancellationToken,
 ) -> Result<(), AgentError> {
-    let running = RunningAgent::start(settings, guard, metrics).await?;
-    running.until(stop).await;
+    let running = RunningAgent::start(file.clone(), guard, metrics).await?;
+    let (sender, additions) = mpsc::channel(1);
+    if let Some(source) = source {
+        running.spawn(reload::watch(source, file, sender));
+    }
+    running.until(stop, additions).await;
     Ok(())
 }
 
@@ -130,7 +155,14 @@ struct RunningAgent {
     kept: Arc<Mutex<FenceStore>>,
     earlier: Arc<PreviousRuns>,
     hooks: Arc<HookRunner>,
-    databases: Databases,
+    /// The settings as the last reload has left them.
+    file: watch::Sender<Arc<AgentFile>>,
+    held: Held,
+    responder: Arc<AgentResponder>,
+    /// The last lease table.
+    leases: Option<BTreeMap<GroupName, LeaseEntry>>,
+    /// Cancelled when a guard with further databases takes over.
+    guard_replaced: CancellationToken,
     disk: DiskWatch,
     records: LeaseRecords,
     peers: BTreeMap<GroupName, Arc<PeerAsker>>,
@@ -151,22 +183,21 @@ struct RunningAgent {
 
 impl RunningAgent {
     async fn start(
-        settings: AgentSettings,
+        file: AgentFile,
         guard: Option<GuardCommand>,
         metrics: Option<Metrics>,
     ) -> Result<Self, AgentError> {
+        let settings = Arc::new(file.settings.clone());
         let kept = FenceStore::open(&settings.data_dir)?;
-        let settings = Arc::new(settings);
         let hooks = Arc::new(HookRunner::open(Arc::clone(&settings)).await?);
-        let databases = database::open(&settings, &hooks);
-        let keeper = match guard {
+        let groups = group::open(&file, &hooks, |_| true);
+        let keeper = match guard.filter(|_| !settings.databases.is_empty()) {
             Some(command) => Some(GuardKeeper::start(command).await),
             None => None,
         };
-        let steps = (Arc::clone(&hooks), databases.clone());
-        let started = Self::start_with(Arc::clone(&settings), kept, steps, metrics).await;
-        match (&started, keeper) {
-            (Ok(agent), Some(keeper)) => agent.spawn(keeper.keep_running()),
+        let mut started = Self::start_with(file, kept, hooks, &groups, metrics).await;
+        match (&mut started, keeper) {
+            (Ok(agent), Some(keeper)) => agent.keep_guard(keeper),
             (Ok(_), None) => {}
             (Err(why), _) => {
                 // This process held the lock on the data directory, so no other agent would stop
@@ -174,21 +205,21 @@ impl RunningAgent {
                 tracing::error!(
                     "the agent cannot start, and stops services that an earlier agent may have left running: {why}"
                 );
-                fence_all(&settings, &hooks, &databases).await;
+                fence_all(&settings, &groups).await;
             }
         }
         started
     }
 
     async fn start_with(
-        settings: Arc<AgentSettings>,
+        file: AgentFile,
         mut kept: FenceStore,
-        (hooks, databases): (Arc<HookRunner>, Databases),
+        hooks: Arc<HookRunner>,
+        groups: &Groups,
         metrics: Option<Metrics>,
     ) -> Result<Self, AgentError> {
-        database::create_directories(&databases)?;
-        let key = (!databases.is_empty()).then(|| PeerKey::open(&settings.data_dir));
-        let key = key.transpose()?.map(Arc::new);
+        let settings = hooks.settings();
+        let held = with_groups(Held::default(), groups, &settings)?;
         let watchdog = Arc::new(AgentWatchdog::new(settings.watchdog.clone())?);
         let newest = NewestLog::default();
         newest.remember(settings.groups.keys().filter_map(|group| kept.fenced(group)));
@@ -203,8 +234,16 @@ impl RunningAgent {
         // Block all traffic that the configuration names, even if an earlier process left it open.
         let gate = kernel_gate::start_closed(settings.kernel_gate.as_ref(), &holder).await?;
         let now = Clock.now();
-        let machine = machine(&settings, &kept, (&databases, key.as_deref()), &holder, now);
-        for group in databases.keys() {
+        let mut machine =
+            Agent::new(&holder, &settings.plane, BTreeMap::new(), settings.first_fence, now);
+        if let Some((_, timeout)) = settings.watchdog {
+            machine = machine.with_watchdog(timeout);
+        }
+        // Its first turn has only asked for the next.
+        while machine.poll().is_some() {}
+        groups.keys().for_each(|group| add_to_machine(&mut machine, group, &file, &held, &kept));
+        machine.handle(now, AgentInput::TimePassed);
+        for group in held.databases.keys() {
             let Some(right) = machine.right(group, now) else { continue };
             tracing::info!(%group, epoch = %right.epoch, "this agent takes over the running primary");
             if let Some(gate) = &gate {
@@ -219,30 +258,29 @@ impl RunningAgent {
         let last_error = LastRequestError::default();
         let occupied = OccupiedGroups::default();
         let disk = DiskWatch::default();
-        let responder = AgentResponder {
+        let responder = Arc::new(AgentResponder {
             disk: disk.clone(),
             machine: Arc::clone(&machine),
             name: settings.name.clone(),
             plane: settings.plane.clone(),
             hooks: Arc::clone(&hooks),
             data_dir: settings.data_dir.clone(),
-            databases: databases.clone(),
-            key: key.clone(),
+            held: Arc::new(Mutex::new(held.clone())),
             occupied: Arc::clone(&occupied),
             watchdog: Arc::clone(&watchdog),
             gate: gate.clone(),
             unheld: Arc::clone(&unheld),
             last_error: LastRequestError::clone(&last_error),
             metrics,
-        };
-        listen(&settings, Arc::new(responder), &tasks, &end).await?;
+        });
+        listen(&settings, Arc::clone(&responder), &tasks, &end).await?;
         // Record this run after the last step that can fail, but before any controller learns of
         // it. The next process must know about it.
         let after = kept.begin(run)?;
         let kept = Arc::new(Mutex::new(kept));
         let earlier = Arc::new(PreviousRuns::new(Arc::clone(&kept), after.clone()));
-        let judged = (Arc::clone(&settings), Arc::clone(&unheld));
-        let followed = follow(follows.watch(), into.clone(), judged);
+        let file = watch::Sender::new(Arc::new(file));
+        let followed = follow(follows.watch(), into.clone(), file.subscribe(), Arc::clone(&unheld));
         tasks.spawn(end.clone().run_until_cancelled_owned(followed));
         let addresses =
             controller_addresses::keep_current(known, Arc::clone(&follows), "agent.toml");
@@ -252,29 +290,13 @@ impl RunningAgent {
         tasks.spawn(end.clone().run_until_cancelled_owned(reloaded));
         let tests = disk.clone().keep_testing(settings.data_dir.clone());
         tasks.spawn(end.clone().run_until_cancelled_owned(tests));
-        let mut peers = BTreeMap::new();
-        for ((group, database), key) in databases.iter().zip(key.iter().cycle()) {
-            let entries = Arc::clone(database).store_entries();
-            tasks.spawn(end.clone().run_until_cancelled_owned(entries));
-            let marks = Arc::clone(database).mark_drills(Arc::clone(&machine), into.clone());
-            tasks.spawn(end.clone().run_until_cancelled_owned(marks));
-            tasks.spawn(
-                end.clone().run_until_cancelled_owned(Arc::clone(database).keep_reviewing()),
-            );
-            tasks.spawn(end.clone().run_until_cancelled_owned(Arc::clone(database).keep_tending()));
-            tasks.spawn(
-                end.clone().run_until_cancelled_owned(Arc::clone(database).keep_testing_storage()),
-            );
-            let asker = PeerAsker::new(Arc::clone(database), Arc::clone(key), gate.clone());
-            peers.insert(group.clone(), Arc::new(asker));
-        }
-        if let Some(why) = GuardKeeper::dies_with_agent().filter(|_| !databases.is_empty()) {
+        if let Some(why) = GuardKeeper::dies_with_agent().filter(|_| !held.databases.is_empty()) {
             tracing::warn!(
                 "the guard cannot outlive this agent, so a restart stops the primary: {why}"
             );
         }
         tracing::info!(holder = %holder, plane = %settings.plane, "the agent has started: it runs the fence hooks first");
-        Ok(Self {
+        let mut agent = Self {
             holder_client: Arc::new(HolderClient {
                 client: speaks,
                 holder,
@@ -292,10 +314,14 @@ impl RunningAgent {
             kept,
             earlier,
             hooks,
-            databases,
+            file,
+            held,
+            responder,
+            leases: None,
+            guard_replaced: CancellationToken::new(),
             disk,
             records: LeaseRecords::default(),
-            peers,
+            peers: BTreeMap::new(),
             watchdog,
             gate,
             unwatched: BTreeSet::new(),
@@ -306,10 +332,66 @@ impl RunningAgent {
             tasks,
             end,
             wake: now,
-        })
+        };
+        agent.spawn_tasks_of(groups);
+        Ok(agent)
     }
 
-    async fn until(mut self, stop: CancellationToken) {
+    fn spawn_tasks_of(&mut self, groups: &Groups) {
+        for (name, group) in groups {
+            self.spawn(Arc::clone(group).keep_guarding());
+            let Some((database, key)) = group.database.as_ref().zip(self.held.key.clone()) else {
+                continue;
+            };
+            self.spawn(Arc::clone(database).store_entries());
+            self.spawn(
+                Arc::clone(database)
+                    .mark_drills(Arc::clone(&self.machine), self.input_sender.clone()),
+            );
+            self.spawn(Arc::clone(database).keep_reviewing());
+            self.spawn(Arc::clone(database).keep_tending());
+            self.spawn(Arc::clone(database).keep_testing_storage());
+            self.spawn(Arc::clone(database).copy_files());
+            self.peers.insert(
+                name.clone(),
+                Arc::new(PeerAsker::new(Arc::clone(database), key, self.gate.clone())),
+            );
+        }
+    }
+
+    /// Keeps a guard running. An earlier one exits when it sees this one.
+    fn keep_guard(&mut self, keeper: GuardKeeper) {
+        std::mem::take(&mut self.guard_replaced).cancel();
+        let kept = self.guard_replaced.clone().run_until_cancelled_owned(keeper.keep_running());
+        self.spawn(async move { _ = kept.await });
+    }
+
+    /// Takes up the groups that a reload has added. The others keep their leases.
+    async fn add_groups(&mut self, Addition { file, guard }: Addition) -> Result<(), AgentError> {
+        let settings = Arc::new(file.settings.clone());
+        let added = group::open(&file, &self.hooks, |name| !self.held.groups.contains_key(name));
+        let held = with_groups(self.held.clone(), &added, &settings)?;
+        if self.settings.listen.is_none() {
+            let only_tcp = AgentSettings { socket: None, ..file.settings.clone() };
+            listen(&only_tcp, Arc::clone(&self.responder), &self.tasks, &self.end).await?;
+        }
+        if held.databases.len() > self.held.databases.len() {
+            let keeper = GuardKeeper::start(guard).await;
+            self.keep_guard(keeper);
+        }
+        self.hooks.set_settings(Arc::clone(&settings));
+        for name in added.keys() {
+            tracing::info!(group = %name, "the agent takes up this group");
+            add_to_machine(&mut locked(&self.machine), name, &file, &held, &locked(&self.kept));
+        }
+        locked(&self.responder.held).clone_from(&held);
+        (self.settings, self.held) = (settings, held);
+        self.file.send_replace(Arc::new(file));
+        self.spawn_tasks_of(&added);
+        Ok(())
+    }
+
+    async fn until(mut self, stop: CancellationToken, mut additions: mpsc::Receiver<Addition>) {
         let mut leaves = false;
         // Maximum time between clock checks and between keep-alives to the service manager.
         let look =
@@ -334,12 +416,19 @@ impl RunningAgent {
                     self.farewell()
                 }
                 Some(input) = self.inputs.recv() => input,
+                Some(addition) = additions.recv(), if !leaves => {
+                    if let Err(why) = self.add_groups(addition).await {
+                        tracing::error!("the new groups need a restart, after this is repaired: {why}");
+                    }
+                    self.leases.clone().map_or(AgentInput::TimePassed, AgentInput::Followed)
+                }
                 () = tokio::time::sleep(wait) => AgentInput::TimePassed,
             };
             let follows = matches!(input, AgentInput::Followed(_));
             if let AgentInput::Followed(leases) = &input {
+                self.leases = Some(leases.clone());
                 self.holder_client.follow(leases);
-                for (group, database) in &self.databases {
+                for (group, database) in &self.held.databases {
                     database.follow_and_review(leases.get(group));
                 }
             }
@@ -348,7 +437,7 @@ impl RunningAgent {
                 hook: HookKind::Fence | HookKind::Deactivate,
                 well: true,
             } = &input
-                && let Some(database) = self.databases.get(group)
+                && let Some(database) = self.held.databases.get(group)
             {
                 self.records.remove(database);
             }
@@ -370,7 +459,7 @@ impl RunningAgent {
         if let Some(socket) = &self.settings.socket {
             let _ = std::fs::remove_file(socket);
         }
-        let handed_over = LeaseRecords::of(&locked(&self.machine), &self.databases);
+        let handed_over = LeaseRecords::of(&locked(&self.machine), &self.held.databases);
         if handed_over.is_empty() {
             tracing::info!("the agent has stopped its services");
         } else {
@@ -384,9 +473,9 @@ impl RunningAgent {
 
     /// Returns the input that ends this process. A primary may keep running only under a guard.
     fn farewell(&self) -> AgentInput {
-        let hands_over = !self.databases.is_empty()
+        let hands_over = !self.held.databases.is_empty()
             && GuardKeeper::dies_with_agent().is_none()
-            && LeaseRecords::are_current(&self.databases)
+            && LeaseRecords::are_current(&self.held.databases)
             && guard::runs(&self.settings.data_dir);
         if hands_over { AgentInput::HandOver } else { AgentInput::Leave }
     }
@@ -410,8 +499,8 @@ impl RunningAgent {
 
     fn carry_out(&mut self) {
         // The guard must know of a lease before anything is started under it.
-        let records = LeaseRecords::of(&locked(&self.machine), &self.databases);
-        self.records.store(&self.databases, records);
+        let records = LeaseRecords::of(&locked(&self.machine), &self.held.databases);
+        self.records.store(&self.held.databases, records);
         loop {
             let output = locked(&self.machine).poll();
             match output {
@@ -430,20 +519,27 @@ impl RunningAgent {
                 Some(AgentOutput::ReadState { group }) => self.read_state(group),
                 Some(AgentOutput::AskPeer(request)) => self.ask_peer(*request),
                 Some(AgentOutput::Keep { group, epoch }) => self.persist_fenced_epoch(group, epoch),
+                Some(AgentOutput::Processes(reports)) => {
+                    let error = |group: &GroupName| self.held.groups.get(group)?.error();
+                    let reports = reports
+                        .into_iter()
+                        .map(|(group, it)| (group.clone(), it.with_error(error(&group))));
+                    self.send_to_controllers(AgentOutput::Processes(reports.collect()));
+                }
                 Some(outgoing) => self.send_to_controllers(outgoing),
             }
         }
     }
 
     fn read_state(&self, group: GroupName) {
-        let Some(database) = self.databases.get(&group).cloned() else { return };
+        let Some(database) = self.held.databases.get(&group).cloned() else { return };
         let into = self.input_sender.clone();
         let disk = self.disk.concern();
         self.spawn(async move {
             let mut state = database.noted_state().await;
             state.concerns.extend(disk);
-            let local = database.local_facts();
-            let _ = into.send(AgentInput::ServerRead { group, state, local }).await;
+            let (local, stores) = (database.local_facts(), database.store_reports());
+            let _ = into.send(AgentInput::ServerRead { group, state, local, stores }).await;
         });
     }
 
@@ -464,16 +560,11 @@ impl RunningAgent {
         epoch: Option<Epoch>,
         (reason, by): (&'static str, Moment),
     ) {
-        let none = self
-            .settings
-            .groups
-            .get(&group)
-            .is_none_or(|hooks| hook == HookKind::Deactivate && hooks.deactivate.is_empty());
         let kill = CancellationToken::new();
         let into = self.input_sender.clone();
         self.kills.insert(group.clone(), kill.clone());
-        let hands = Arc::clone(&self.hooks);
-        let database = self.databases.get(&group).filter(|_| hook != HookKind::Check).cloned();
+        let parts = self.held.groups.get(&group).cloned();
+        let is_stopped = locked(&self.machine).are_processes_stopped(&group);
         let extent =
             if locked(&self.machine).is_revoked(&group) { Extent::Site } else { Extent::OwnServer };
         let name = group.clone();
@@ -485,10 +576,9 @@ impl RunningAgent {
         }
         self.tasks.spawn(async move {
             let order = HookOrder { group, hook, epoch, reason, by };
-            let well = match database {
-                Some(database) => database.run(order, extent, kill).await,
-                // A hook that is not configured cannot confirm anything, so it counts as failed.
-                None => !none && hands.run(order, kill).await.well,
+            let well = match parts {
+                Some(parts) => parts.run(order, extent, is_stopped, kill).await,
+                None => false,
             };
             // A service counts as stopped only once the packet-filter fence blocks its traffic.
             let well = well
@@ -543,10 +633,9 @@ impl RunningAgent {
 }
 
 /// Fences every group in turn, except a primary whose lease lasts and whose guard runs.
-async fn fence_all(settings: &AgentSettings, hooks: &HookRunner, databases: &Databases) {
-    for group in settings.groups.keys().cloned() {
-        let database = databases.get(&group);
-        if database.is_some_and(|database| database.has_lease())
+async fn fence_all(settings: &AgentSettings, groups: &Groups) {
+    for (group, parts) in groups {
+        if parts.database.as_ref().is_some_and(|database| database.has_lease())
             && GuardKeeper::dies_with_agent().is_none()
             && GuardKeeper::await_guard(&settings.data_dir).await
         {
@@ -555,14 +644,9 @@ async fn fence_all(settings: &AgentSettings, hooks: &HookRunner, databases: &Dat
         }
         let (hook, reason) = (HookKind::Fence, "the agent cannot start");
         let by = Clock.now() + settings.first_fence;
-        let order = HookOrder { group, hook, epoch: None, reason, by };
+        let order = HookOrder { group: group.clone(), hook, epoch: None, reason, by };
         let kill = CancellationToken::new();
-        let fence = async {
-            match database {
-                Some(database) => database.run(order, Extent::OwnServer, kill.clone()).await,
-                None => hooks.run(order, kill.clone()).await.well,
-            }
-        };
+        let fence = parts.run(order, Extent::OwnServer, false, kill.clone());
         within(settings.first_fence, &kill, fence).await;
     }
 }
@@ -581,33 +665,43 @@ async fn within<T>(
     step.await
 }
 
-fn machine(
+/// Adds `groups` to `held`, and creates what their databases need on disk.
+fn with_groups(
+    mut held: Held,
+    groups: &Groups,
     settings: &AgentSettings,
+) -> Result<Held, AgentError> {
+    for (name, group) in groups {
+        held.groups.insert(name.clone(), Arc::clone(group));
+        let Some(database) = &group.database else { continue };
+        database.create_directories()?;
+        held.databases.insert(name.clone(), Arc::clone(database));
+    }
+    if held.key.is_none() && !held.databases.is_empty() {
+        held.key = Some(Arc::new(PeerKey::open(&settings.data_dir)?));
+    }
+    Ok(held)
+}
+
+fn add_to_machine(
+    machine: &mut Agent,
+    group: &GroupName,
+    file: &AgentFile,
+    held: &Held,
     kept: &FenceStore,
-    (databases, key): (&Databases, Option<&PeerKey>),
-    holder: &Holder,
-    now: Moment,
-) -> Agent {
-    let key = key.map(PeerKey::public).unwrap_or_default();
-    let setups = databases.iter().map(|(group, database)| {
-        (group.clone(), database.setup(key.clone(), kept.fenced(group).is_some()))
-    });
-    let groups = settings.groups.keys();
-    let fenced = groups.map(|group| (group.clone(), kept.fenced(group))).collect();
-    let checks = settings.groups.iter();
-    let checks = checks.filter_map(|(group, hooks)| Some((group.clone(), hooks.check_rule?)));
-    let machine = Agent::with_databases(
-        holder,
-        &settings.plane,
+) {
+    let (fenced, key) =
+        (kept.fenced(group), held.key.as_deref().map(PeerKey::public).unwrap_or_default());
+    machine.add_group(
+        group,
         fenced,
-        setups.collect(),
-        settings.first_fence,
-        now,
+        held.databases.get(group).map(|it| it.setup(key, fenced.is_some())),
     );
-    let machine = machine.with_checks(checks.collect());
-    match settings.watchdog {
-        Some((_, timeout)) => machine.with_watchdog(timeout),
-        None => machine,
+    if let Some(rule) = file.settings.groups.get(group).and_then(|it| it.check_rule) {
+        machine.add_check(group, rule);
+    }
+    if let Some(application) = file.applications.get(group) {
+        machine.add_processes(group, application.limits);
     }
 }
 
@@ -628,9 +722,9 @@ fn locked<T>(machine: &Mutex<T>) -> std::sync::MutexGuard<'_, T> {
 async fn follow(
     mut watch: Watch,
     into: mpsc::Sender<AgentInput>,
-    (settings, unheld): (Arc<AgentSettings>, Arc<UnholdableGroups>),
+    file: watch::Receiver<Arc<AgentFile>>,
+    unheld: Arc<UnholdableGroups>,
 ) {
-    let groups: Vec<GroupName> = settings.groups.keys().cloned().collect();
     let mut lost = false;
     while let Some(event) = watch.next().await {
         match event {
@@ -638,8 +732,9 @@ async fn follow(
                 if std::mem::take(&mut lost) {
                     tracing::info!("connected to a controller again");
                 }
-                unheld.judge(&groups, &table);
-                unheld.judge_databases(&settings, &table);
+                let file = Arc::clone(&file.borrow());
+                unheld.judge(&Vec::from_iter(file.settings.groups.keys().cloned()), &table);
+                unheld.judge_databases(&file, &table);
                 let _ = into.send(AgentInput::Followed(table.leases)).await;
             }
             // Only full route tables carry leases.

@@ -89,6 +89,7 @@ fn shop(home: PlaneName) -> Group {
         needs: Vec::new(),
         gateways: BTreeMap::new(),
         public_name: None,
+        no_fallback: false,
     }
 }
 

@@ -9,7 +9,8 @@ use std::time::Duration;
 
 use biplane_api::client::{ApiClient, ApiError};
 use biplane_api::{
-    DatabaseReportBody, LeasesBody, RegisterBody, RenewBody, ReturnBody, StartedBody,
+    DatabaseReportBody, LeasesBody, ProcessesBody, RegisterBody, RenewBody, ReturnBody,
+    StartedBody, StoresReportBody,
 };
 use biplane_io::packet_filter::KernelGate;
 use biplane_kernel::lease::{
@@ -93,9 +94,15 @@ fn shortest_timeout_ms(leases: &BTreeMap<GroupName, LeaseEntry>) -> u64 {
 /// report has a new number and newer positions, which are no reason for another log entry.
 fn repeats(next: &AgentOutput, pending: &AgentOutput) -> bool {
     let decisive = |outgoing: &AgentOutput| {
-        let AgentOutput::Report { group, report } = outgoing else { return None };
+        let AgentOutput::Report { group, report, stores } = outgoing else { return None };
         let guarantee = report.replication.as_ref().map(|it| (it.epoch, it.guarantee));
-        let position = report.fence.map(|fence| (fence, report.state.position));
+        let position = report.fence.map(|fence| {
+            (
+                fence,
+                report.state.position,
+                Vec::from_iter(stores.values().map(|it| it.state.position)),
+            )
+        });
         Some((group.clone(), report.state.role, guarantee, position))
     };
     next == pending || decisive(next).is_some_and(|next| Some(next) == decisive(pending))
@@ -268,8 +275,20 @@ impl HolderClient {
                 self.resign(groups.clone()).await?;
                 AgentInput::Resigned(groups)
             }
-            AgentOutput::Report { group, report } => {
-                let body = DatabaseReportBody { holder: self.holder.clone(), group, report };
+            AgentOutput::Processes(reports) => {
+                let body = ProcessesBody::new(self.holder.clone(), reports);
+                let refused = self.put::<_, LeasesBody>("started", &body).await?.refused;
+                let accepted =
+                    body.processes.into_iter().filter(|(group, _)| !refused.contains_key(group));
+                AgentInput::ProcessesTold(
+                    accepted.map(|(group, report)| (group, report.seq)).collect(),
+                )
+            }
+            AgentOutput::Report { group, report, stores } => {
+                let body = StoresReportBody::new(
+                    DatabaseReportBody { holder: self.holder.clone(), group, report },
+                    stores,
+                );
                 let leases: LeasesBody = self.put("database", &body).await?;
                 // Reports overtake each other and cross with fences, so refusals are routine.
                 if let Some(why) = leases.refused.get(&body.group) {

@@ -101,6 +101,8 @@ pub struct Shape {
     pub ways_in: bool,
     /// Whether the name of `shop` leads to the addresses of both planes, as its `gateways`.
     pub all_gateways: bool,
+    /// Whether drills of `shop` run the hook `journey`.
+    pub journey: bool,
 }
 
 /// The settings of the database that vary between runs.
@@ -161,6 +163,7 @@ impl Default for Shape {
             many_groups: false,
             ways_in: false,
             all_gateways: false,
+            journey: false,
         }
     }
 }
@@ -214,6 +217,7 @@ pub fn cluster(shape: &Shape) -> Cluster {
     }
     if let (true, Some(shop)) = (shape.hooks, groups.get_mut(&group("shop"))) {
         shop.hooks = hooks(shop.exclusive.is_some() && shop.database.is_none());
+        shop.hooks.journey = shape.journey.then(|| program("journey"));
     }
     if let (Some(within), Some(shop)) = (shape.wake, groups.get_mut(&group("shop"))) {
         let wake = Wake { program: program("wake"), within };
@@ -398,6 +402,7 @@ fn database(DatabaseShape { max_loss, rejoin, peer }: DatabaseShape) -> Database
         rejoin,
         within: Duration::from_secs(3),
         peer,
+        others: BTreeMap::new(),
     }
 }
 
@@ -422,6 +427,7 @@ fn hooks(exclusive: bool) -> Hooks {
         replication: exclusive.then(replication),
         wake: None,
         undo: None,
+        journey: None,
     }
 }
 
@@ -464,6 +470,7 @@ fn group_settings(shape: &Shape, services: Vec<ServiceName>) -> Group {
         needs: Vec::new(),
         gateways: BTreeMap::new(),
         public_name: None,
+        no_fallback: false,
     }
 }
 

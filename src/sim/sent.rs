@@ -86,6 +86,7 @@ mod tests {
         "dead-gateway-is-withdrawn",
         "planned-move-holds-users",
         "dead-way-in-is-a-reason-to-fail-over",
+        "drill-makes-its-journey",
         "drill-of-errors",
         "drill-of-errors-is-aborted",
         "drill-on-a-standby-without-the-pages",

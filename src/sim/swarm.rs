@@ -404,6 +404,7 @@ fn shape(rng: &mut Rng, observers: bool) -> Shape {
         many_groups: false,
         ways_in: false,
         all_gateways: false,
+        journey: false,
     }
 }
 

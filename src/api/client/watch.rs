@@ -227,6 +227,7 @@ mod tests {
             former_groups: Vec::new(),
             hold: None,
             gateways: Vec::new(),
+            no_fallback: false,
         };
         let change = RouteChange { name: ServiceName::new("web").unwrap(), entry, revision };
         let long = if revision > EVENTS as u64 { 64 * 1024 } else { 0 };

@@ -22,7 +22,7 @@ use crate::database::{self, MaintenanceBody, RejoinBody, StandbyBody};
 use crate::drill::{self, DrillBegun, DrillBody};
 use crate::evacuation::{self, AdvisedEvacuation, EvacuationBegun, WatchedEvacuateBody};
 use crate::holder::{
-    self, DatabaseReportBody, LeasesBody, RegisterBody, RenewBody, ReturnBody, StartedBody,
+    self, LeasesBody, ProcessesBody, RegisterBody, RenewBody, ReturnBody, StoresReportBody,
 };
 use crate::intervene::{self, InterveneBody};
 use crate::outage;
@@ -131,12 +131,12 @@ pub(super) fn leases() -> Vec<Route> {
             .problems(&[409]),
         put("/v1/holders/{name}/started", REPORT, holder::started)
             .about("An agent or gateway reports that it is active")
-            .takes::<StartedBody>()
+            .takes::<ProcessesBody>()
             .gives::<LeasesBody>(200, REJECTED)
             .problems(COMMAND),
         put("/v1/holders/{name}/database", REPORT, holder::database)
             .about("An agent reports the state of its database server")
-            .takes::<DatabaseReportBody>()
+            .takes::<StoresReportBody>()
             .gives::<LeasesBody>(200, REJECTED)
             .problems(COMMAND),
         put("/v1/holders/{name}/return", REPORT, holder::give_back)

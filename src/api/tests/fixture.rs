@@ -402,6 +402,7 @@ pub(super) fn table(revision: u64, routes: &[(&str, &str, u64)]) -> RouteTable {
             former_groups: Vec::new(),
             hold: None,
             gateways: Vec::new(),
+            no_fallback: false,
         };
         (ServiceName::new(name).unwrap(), entry)
     };

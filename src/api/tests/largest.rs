@@ -166,6 +166,7 @@ fn route_table_is_under_two_and_a_half_times_its_settings() {
             former_groups: Vec::new(),
             hold: None,
             gateways: Vec::new(),
+            no_fallback: false,
         };
         let set = serde_json::to_string(&[(name.clone(), set)]).unwrap().len();
         let reported = serde_json::to_string(&[(name, reported)]).unwrap().len();

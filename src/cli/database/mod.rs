@@ -44,12 +44,15 @@ fn named<'a>(
 ) -> Result<(&'a GroupName, &'a DatabaseSummary), Failure> {
     let all = || groups.iter().filter_map(|group| Some((&group.name, group.database.as_ref()?)));
     let by_group = || all().find(|(group, _)| group.as_str() == name.as_str());
-    all().find(|(_, it)| it.name == *name).or_else(by_group).ok_or_else(|| {
-        Failure::failed(
-            format!("there is no database `{name}`"),
-            "`biplane status` lists the databases",
-        )
-    })
+    all()
+        .find(|(_, it)| it.name == *name || it.stores.iter().any(|it| it.name == *name))
+        .or_else(by_group)
+        .ok_or_else(|| {
+            Failure::failed(
+                format!("there is no database `{name}`"),
+                "`biplane status` lists the databases",
+            )
+        })
 }
 
 /// Asks a question at the terminal, and returns whether the answer is yes.

@@ -2,7 +2,7 @@
 
 use biplane_api::RejoinBody;
 use biplane_kernel::controller::{DatabaseSummary, GroupStatus};
-use biplane_model::{Fork, GroupName, PlaneName, ServiceName};
+use biplane_model::{EngineKind, Fork, GroupName, PlaneName, ServiceName};
 use serde::Serialize;
 
 use crate::client::reach::Reach;
@@ -32,6 +32,8 @@ struct Forked<'a> {
     group: &'a GroupName,
     plane: &'a PlaneName,
     fork: &'a Fork,
+    #[serde(skip)]
+    is_files: bool,
 }
 
 pub(super) fn run(args: RejoinArgs, context: &Context) -> Result<Exit, Failure> {
@@ -41,12 +43,19 @@ pub(super) fn run(args: RejoinArgs, context: &Context) -> Result<Exit, Failure> 
         let groups: Vec<GroupStatus> = reach.client.get_json("/v1/groups").await?;
         let forked = find(&groups, &name)?;
         eprint_line(consequences(&forked).trim_end());
-        if !yes && !super::is_confirmed("Discard them?").await {
+        if !yes
+            && !super::is_confirmed(if forked.is_files {
+                "Set them aside?"
+            } else {
+                "Discard them?"
+            })
+            .await
+        {
             let next =
                 format!("to discard them without a question: biplane database rejoin {name} --yes");
             return Err(Failure::failed("the rejoin was not confirmed: nothing has changed", next));
         }
-        let Forked { database, group, plane, fork } = forked;
+        let Forked { database, group, plane, fork, .. } = forked;
         let path = format!("/v1/groups/{group}/rejoin");
         let body = RejoinBody { fork: fork.id.clone(), reason };
         let sent = reach.client.post_json::<_, ()>(&path, &body, None).await;
@@ -62,7 +71,18 @@ pub(super) fn run(args: RejoinArgs, context: &Context) -> Result<Exit, Failure> 
 fn find<'a>(groups: &'a [GroupStatus], name: &ServiceName) -> Result<Forked<'a>, Failure> {
     let (group, database) = super::named(groups, name)?;
     let (plane, _, fork) = database.forked().ok_or_else(|| not_forked(group, database))?;
-    Ok(Forked { database: &database.name, group, plane, fork })
+    let store = database
+        .stores
+        .iter()
+        .find(|it| it.servers.get(plane).is_some_and(|it| it.fork.as_ref() == Some(fork)));
+    let is_files = store.is_some_and(|it| it.engine == EngineKind::Files);
+    Ok(Forked {
+        database: store.map_or(&database.name, |it| &it.name),
+        group,
+        plane,
+        fork,
+        is_files,
+    })
 }
 
 fn not_forked(group: &GroupName, database: &DatabaseSummary) -> Failure {
@@ -75,7 +95,15 @@ fn not_forked(group: &GroupName, database: &DatabaseSummary) -> Failure {
 }
 
 /// Describes what is discarded, and what remains of it.
-fn consequences(Forked { database, plane, fork, .. }: &Forked<'_>) -> String {
+fn consequences(Forked { database, plane, fork, is_files, .. }: &Forked<'_>) -> String {
+    if *is_files {
+        return wrapped(
+            &format!(
+                "{database} on {plane} has files that the active plane may lack. To become a standby again, it sets them aside."
+            ),
+            "",
+        );
+    }
     let what = format!(
         "{database} on {plane} has {} that the primary lacks. To become a standby again, it discards them.",
         transactions(fork.transactions)

@@ -158,6 +158,7 @@ fn named_by(cluster: &Cluster) -> Vec<(Vec<String>, String)> {
             ("hooks", "before", hooks.before.as_ref()),
             ("hooks", "after", hooks.after.as_ref()),
             ("hooks", "undo", hooks.undo.as_ref()),
+            ("hooks", "journey", hooks.journey.as_ref()),
             ("hooks", "wake", hooks.wake.as_ref().map(|wake| &wake.program)),
             ("replication", "program", replication),
         ] {

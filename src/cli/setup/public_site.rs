@@ -1,20 +1,25 @@
 //! `biplane init --public-site`: the files of the deployment in `docs/guides/production.md`.
 //!
-//! There are three hosts, each with a controller. The first two also have a plane: a gateway, a web
-//! front end, an API, and PostgreSQL with its agent. The third has Alertmanager.
+//! There are three hosts, each with a controller. The first two also have a plane: a gateway, the application, and
+//! PostgreSQL with its agent. The third has Alertmanager.
+
+mod application;
 
 use std::fmt::{self, Write as _};
 use std::fs;
 use std::net::{IpAddr, SocketAddr};
+use std::path::Path;
 
 use biplane_config::cluster::domain_name;
 use biplane_net::acme::AccountKey;
 use biplane_net::identity::new_token;
 use biplane_runtime::clock::Clock;
+use biplane_runtime::config::parse_agent_file;
 
 use super::init::{InitError, InitOptions, InitReport, NewMember, Writer};
 use super::init::{controller_tables, init_with_tokens};
 use crate::setup::controller_file;
+use application::Application;
 
 /// The name of a public site, such as `www.example.com`.
 #[derive(Clone, Debug)]
@@ -63,6 +68,8 @@ pub(super) struct SiteOptions {
     /// Lead the name only to the gateway of the active plane, instead of to both
     #[arg(long, requires = "public_site")]
     active_gateway_only: bool,
+    #[command(flatten)]
+    application: Application,
 }
 
 /// One of the three hosts.
@@ -110,7 +117,13 @@ impl PublicSite {
                 ));
             }
         }
-        Ok(Self { address, hosts, options })
+        let site = Self { address, hosts, options };
+        // The agent's own parser judges the units and the paths, before any file is written.
+        let checked = parse_agent_file(Path::new("agent.toml"), &site.agent_file(&site.hosts[0]));
+        checked.map_err(|faults| {
+            format!("the options would give an agent.toml that cannot be used:\n{faults}")
+        })?;
+        Ok(site)
     }
 
     fn planes(&self) -> &[Host] {
@@ -121,7 +134,15 @@ impl PublicSite {
     pub(super) fn init(&self, options: InitOptions) -> Result<InitReport, InitError> {
         let options = InitOptions { cluster_toml: Some(self.cluster_file(&options)), ..options };
         let (mut secrets, mut tokens) = (Vec::new(), String::new());
-        let password = new_token(Clock.entropy()).1;
+        let application = &self.options.application;
+        let shared =
+            [("db.password", application.has_database()), ("files.key", application.has_files())];
+        let shared = Vec::from_iter(
+            shared
+                .into_iter()
+                .filter(|(_, is_used)| *is_used)
+                .map(|(file, _)| (file, new_token(Clock.entropy()).1)),
+        );
         let account_key = self.options.acme.then(AccountKey::generate).transpose()?;
         for Host { controller: NewMember { name, site, .. }, .. } in self.planes() {
             // The cut of an isolation drill affects all groups, so the agent's token is not limited to `db`.
@@ -130,7 +151,9 @@ impl PublicSite {
                 let _ = writeln!(tokens, "{process}-{site} gateway {hash}");
                 secrets.push((format!("{name}/{process}.token"), token));
             }
-            secrets.push((format!("{name}/db.password"), password.clone()));
+            secrets.extend(
+                shared.iter().map(|(file, secret)| (format!("{name}/{file}"), secret.clone())),
+            );
             secrets.extend(
                 account_key
                     .as_ref()
@@ -146,7 +169,9 @@ impl PublicSite {
             let name = &host.controller.name;
             writer.public(&format!("{name}/gateway.toml"), &self.gateway_file(host))?;
             writer.public(&format!("{name}/agent.toml"), &self.agent_file(host))?;
-            writer.public(&format!("{name}/db.env"), &self.database_variables(host))?;
+            if !application.moves_as_one() {
+                writer.public(&format!("{name}/db.env"), &self.database_variables(host))?;
+            }
         }
         for host in &self.hosts {
             use_installed_paths(&writer, &host.controller)?;
@@ -156,7 +181,7 @@ impl PublicSite {
         fs::remove_file(&unused).map_err(|error| writer.fault(unused, error))?;
         let next = vec![format!("biplane config check {}/cluster.toml", options.dir.display())];
         // The file has only notes, which that command prints as such.
-        Ok(InitReport { next, warnings: Vec::new(), ..report })
+        Ok(InitReport { next, warnings: Vec::from_iter(application.warning()), ..report })
     }
 
     /// Returns an inline table with a value for each plane.
@@ -166,8 +191,6 @@ impl PublicSite {
     }
 
     fn cluster_file(&self, options: &InitOptions) -> String {
-        let endpoints = |port| self.per_plane(|host| format!("\"{}\"", host.at(port)));
-        let (web, api, db) = (endpoints(8080), endpoints(8081), endpoints(5432));
         let (zone, label) = (self.address.zone(), &self.address.label);
         let [first, second, _] = self.hosts.each_ref().map(|host| &host.controller.site);
         let name_servers: String = (1..)
@@ -188,6 +211,11 @@ impl PublicSite {
                 format!("# Each gateway serves either plane.\ngateways = {}\n", self.per_plane(ip));
             "all working gateways of the group"
         };
+        let common = format!(
+            "# The controllers check each gateway's certificate for this name.\npublic_name = \"{public_name}\"\n{gateways}"
+        );
+        let endpoints = |port| self.per_plane(|host| format!("\"{}\"", host.at(port)));
+        let application = self.options.application.cluster_tables(first, &common, endpoints);
         let (cluster, controllers) = (&options.cluster, controller_tables(&options.members));
         let alertmanager = self.hosts[2].at(9093);
         format!(
@@ -201,53 +229,7 @@ site = "{first}"
 site = "{second}"
 
 {controllers}
-# Put in the ports and health pages of your front end and your API.
-[services.web]
-endpoints = {web}
-[services.web.checks.page]
-kind = "http"
-path = "/"
-
-[services.api]
-endpoints = {api}
-[services.api.checks.process]
-kind = "http"
-path = "/api/health"
-# This page fails if the API cannot reach the primary. It must outlast a failover of the database.
-[services.api.checks.database]
-kind = "http"
-path = "/api/ready"
-fast_interval = "1s"
-fall = 10
-
-[groups.app]
-services = ["web", "api"]
-preferred_plane = "{first}"
-mode = "auto"
-# Try the other plane if this percentage of the requests fails while the checks pass.
-max_errors = 5
-# Requests wait at the gateways during a planned move of the database.
-needs = ["db"]
-# The controllers check each gateway's certificate for this name.
-public_name = "{public_name}"
-{gateways}
-[databases.db]
-engine = "postgresql"
-endpoints = {db}
-max_loss = "10s"
-
-[groups.db]
-preferred_plane = "{first}"
-mode = "auto"
-
-# The gateways carry these routes.
-[routes.web]
-group = "app"
-[routes.api]
-group = "app"
-[routes.db]
-group = "db"
-
+{application}
 [zones."{zone}".name_servers]
 {name_servers}
 # The name leads to {leads_to}.
@@ -279,7 +261,14 @@ alive = "1m"
                 r#"certificates = [{ certificate = "site.crt", key = "site.key" }]"#.to_owned()
             }
         };
-        let for_other_site = host.at(6432);
+        let application = &self.options.application;
+        let rules = if application.is_example() {
+            "rules = [{ path = \"/api\", route = \"api\" }]\n"
+        } else {
+            ""
+        };
+        let to_database =
+            if application.moves_as_one() { String::new() } else { database_listeners(host) };
         format!(
             r#"# The gateway of site {site}. docs/reference/configuration.md explains every key.
 name = "gateway-{site}"
@@ -297,19 +286,8 @@ redirect_to_https = true
 address = "{any}:443"
 mode = "http"
 route = "web"
-rules = [{{ path = "/api", route = "api" }}]
-{certificates}
-
-# The API connects here, and gets the primary.
-[[listen]]
-address = "127.0.0.1:6432"
-route = "db"
-
-# The other site's API connects here while its own gateway is down. Open this port only to that host.
-[[listen]]
-address = "{for_other_site}"
-route = "db"
-"#
+{rules}{certificates}
+{to_database}"#
         )
     }
 
@@ -321,20 +299,16 @@ route = "db"
 
     fn agent_file(&self, host: &Host) -> String {
         let (site, access) = (&host.controller.site, self.access(host, "agent.token"));
-        let version = self.options.postgresql;
+        let application = &self.options.application;
+        let tables = application.agent_tables(host.ip, self.options.postgresql);
+        let name = if application.moves_as_one() { "app" } else { "db" };
         format!(
-            r#"# The agent of the database on {site}. docs/reference/configuration.md explains every key.
-name = "db-{site}"
+            r#"# The agent on {site}. docs/reference/configuration.md explains every key.
+name = "{name}-{site}"
 plane = "{site}"
 {access}
 data_dir = "/var/lib/biplane-agent"
-
-[databases.db]
-engine = "postgresql"
-login = {{ user = "biplane", password = {{ file = "db.password" }} }}
-data_dir = "/var/lib/postgresql/{version}/main"
-unit = "postgresql@{version}-main"
-"#
+{tables}"#
         )
     }
 
@@ -349,6 +323,23 @@ unit = "postgresql@{version}-main"
         }
         text + &format!("{label}.{domain}. CNAME {label}.{zone}.\n")
     }
+}
+
+fn database_listeners(host: &Host) -> String {
+    let for_other_site = host.at(6432);
+    format!(
+        r#"
+# The application connects here, and gets the primary.
+[[listen]]
+address = "127.0.0.1:6432"
+route = "db"
+
+# The other site's application connects here while its own gateway is down. Open this port only to that host.
+[[listen]]
+address = "{for_other_site}"
+route = "db"
+"#
+    )
 }
 
 /// Points a controller's `controller.toml` to where the guide installs its files.
@@ -390,7 +381,12 @@ mod tests {
         PublicSite::new(
             SiteAddress::parse("WWW.Example.com.")?,
             controllers,
-            SiteOptions { postgresql: 17, acme: true, active_gateway_only: false },
+            SiteOptions {
+                postgresql: 17,
+                acme: true,
+                active_gateway_only: false,
+                application: Application::default(),
+            },
         )
     }
 
@@ -424,6 +420,66 @@ mod tests {
             assert!(
                 read("delegation.zone").ends_with("www.example.com. CNAME www.gslb.example.com.\n")
             );
+        }
+    }
+
+    #[test]
+    fn each_description_of_an_application_gives_files_without_a_warning() {
+        #[derive(clap::Parser)]
+        struct Words {
+            #[arg(long, default_value = "given")]
+            public_site: String,
+            #[command(flatten)]
+            options: SiteOptions,
+        }
+        let members = controllers(["192.0.2.1", "192.0.2.2", "192.0.2.3"]);
+        let site = |words: &str| {
+            let words = <Words as clap::Parser>::try_parse_from(
+                format!("init --public-site x {words}").split_whitespace(),
+            );
+            PublicSite::new(
+                SiteAddress::parse("www.example.com")?,
+                &members,
+                words.map_err(|it| it.to_string())?.options,
+            )
+        };
+        for (words, stores) in [
+            ("--port 3000 --health /up?a=\"b\"", 0),
+            ("--port 3000 --units web,job.timer", 1),
+            ("--port 3000 --units web --files /srv/a\"b,/etc/web/", 2),
+            ("--port 3000 --units web --files /srv/a --no-database", 1),
+        ] {
+            let site = site(words).unwrap();
+            let options = InitOptions {
+                certificates_until: (2099, 1, 1),
+                dir: std::path::PathBuf::new(),
+                cluster: MemberName::new("shop").unwrap(),
+                members: members.clone(),
+                cluster_toml: None,
+                entropy: Vec::new(),
+            };
+            let checked = parse_cluster("cluster.toml", &site.cluster_file(&options)).unwrap();
+            assert_eq!(checked.warnings, checked.notes, "{words}");
+            assert_eq!(
+                checked.cluster.groups["app"].database.as_ref().map_or(0, |it| it.stores().count()),
+                stores,
+                "{words}"
+            );
+            let gateway = site.gateway_file(&site.hosts[0]);
+            assert!(
+                !gateway.contains("api") && gateway.contains("6432") == (stores == 0),
+                "{gateway}"
+            );
+        }
+        for words in [
+            "--units web",
+            "--port 3000 --files /srv",
+            "--port 443",
+            "--port 1 --units a/b",
+            "--port 1 --units a --files /etc",
+            "--port 1 --units a --files data",
+        ] {
+            assert!(site(words).is_err(), "{words}");
         }
     }
 

@@ -50,7 +50,15 @@ impl Coverage<'_> {
     }
 
     fn of_route(&self, name: &ServiceName, route: &GatewayRoute) -> Vec<String> {
+        let database = self.cluster.groups.get(&route.group).and_then(|it| it.database.as_ref());
         let warn = |(plane, upstream): (&PlaneName, &Endpoint)| {
+            // The agent beside a store checks the application, which does not run on the standby.
+            let agent = database.and_then(|it| it.agents.get(plane));
+            if agent.is_some_and(|it| same_host(&it.endpoint().host, &upstream.host))
+                && database.is_some_and(|it| it.name != *name)
+            {
+                return None;
+            }
             // A port that expects a PROXY header refuses health checks, so a check on any port of
             // that host counts.
             let covers = |checked: &Endpoint| {

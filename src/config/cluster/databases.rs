@@ -1,4 +1,4 @@
-//! Parses `[databases]`. Each table implies a service, and a group unless the file has it.
+//! Parses `[databases]`. The first store of a group implies a service, and the group unless the file has it.
 
 mod service;
 
@@ -6,7 +6,7 @@ use std::collections::BTreeMap;
 use std::net::Ipv6Addr;
 use std::time::Duration;
 
-use biplane_kernel::lease::{Database, Rejoin};
+use biplane_kernel::lease::{Database, Rejoin, Store};
 use biplane_model::{Address, Endpoint, EngineKind, GroupName, MaxLoss, PlaneName, ServiceName};
 
 use super::addresses::Endpoints;
@@ -25,6 +25,23 @@ const TIME_TO_NOTICE: Duration = Duration::from_secs(2);
 const PATRONI_STOP: Duration = Duration::from_secs(3);
 const PATRONI_MAX_LOSS: Duration = Duration::from_secs(30);
 
+/// A copy of files takes as long as a walk of their tree, so their defaults differ too.
+const FILES_MAX_LOSS: Duration = Duration::from_secs(60);
+const FILES_WITHIN: Duration = Duration::from_secs(45);
+const FILES_PORT: u16 = 7471;
+
+/// Maximum number of stores in one group.
+const STORES_MAX: usize = 8;
+
+/// Returns the place of a store among those of its group, which agents and controllers must agree on.
+pub const fn store_rank(engine: EngineKind) -> u8 {
+    match engine {
+        EngineKind::Postgresql | EngineKind::Mysql | EngineKind::Patroni => 0,
+        EngineKind::Hooks => 1,
+        EngineKind::Files => 2,
+    }
+}
+
 /// The databases, by the name of their group.
 pub(super) type Databases<'a> = BTreeMap<GroupName, DatabaseTable<'a>>;
 
@@ -34,9 +51,55 @@ pub(super) struct DatabaseTable<'a> {
     pub(super) section: Section<'a>,
     /// `None` if the table is invalid. `peer` is set later, from the group's lease.
     settings: Option<Database>,
+    /// The tables of the group's further stores.
+    others: Vec<Self>,
 }
 
 impl DatabaseTable<'_> {
+    pub(super) fn has_store(&self, name: &str) -> bool {
+        self.name.as_str() == name || self.others.iter().any(|it| it.name.as_str() == name)
+    }
+
+    /// Makes `other` a further store of this one's group.
+    fn add(&mut self, other: Self) {
+        let refuse = |key, what: String, write: &str| {
+            other.section.fault(&other.section.place_of(key), key, what, write)
+        };
+        let first = &self.name;
+        if let Some((own, added)) = self.settings.as_mut().zip(other.settings.as_ref()) {
+            if [own.engine, added.engine].contains(&EngineKind::Patroni) {
+                refuse(
+                    "group",
+                    "Patroni's sites have several hosts, so no other store can share its group"
+                        .to_owned(),
+                    "give each its own group",
+                );
+            } else if own.others.len() + 1 >= STORES_MAX {
+                refuse(
+                    "group",
+                    format!("has {STORES_MAX} stores already"),
+                    "give this one another group",
+                );
+            }
+            if added.max_loss == MaxLoss::None {
+                refuse(
+                    "max_loss",
+                    format!("only the group's first store, `{first}`, can be synchronous"),
+                    "write a time",
+                );
+            }
+            if other.section.has("agents") && added.agents != own.agents {
+                refuse(
+                    "agents",
+                    format!("differs from that of `{first}`: one agent runs all stores of a group"),
+                    "leave it out",
+                );
+            }
+            own.others.insert(other.name.clone(), Store::of(added));
+        }
+        self.others.push(other);
+    }
+
     /// Returns the default of the group's `lease.stop`, if the engine has its own.
     pub(super) fn usual_stop(&self) -> Option<Duration> {
         let engine = self.settings.as_ref()?.engine;
@@ -46,6 +109,7 @@ impl DatabaseTable<'_> {
     /// Returns the settings, and checks that a primary which needs `stop` to stop can keep
     /// `max_loss`.
     pub(super) fn with_lease(&self, stop: Duration, peer: bool) -> Option<Database> {
+        self.others.iter().for_each(|it| drop(it.with_lease(stop, peer)));
         let settings = self.settings.clone()?;
         let least = stop + TIME_TO_NOTICE;
         if let MaxLoss::AtMost(span) = settings.max_loss
@@ -77,31 +141,35 @@ pub(super) fn read<'a>(
     let mut databases = Databases::new();
     let mut unread = Vec::new();
     let note = |name: &str| unread.push(name.to_owned());
+    let mut tables = Vec::new();
     for (name, section) in named_sections_or(top, "databases", ServiceName::new, note) {
         let group = section.parsed_or_none("group", "the name of a group", GroupName::new);
         let settings = read_settings(&section, &name.value, planes);
         section.finish();
         let Some(group) = group.or_else(|| group_named_after(&section, &name)) else { continue };
+        tables.push((group, name, section, settings));
+    }
+    tables.sort_by_key(|(_, name, _, settings)| {
+        (settings.as_ref().map(|it| store_rank(it.engine)), name.value.clone())
+    });
+    for (group, name, section, settings) in tables {
         if services.sound.contains_key(&name.value) || services.faulty.contains(name.value.as_str())
         {
             let what = format!("implies the service `{}`, which the file has already", name.value);
             let write = format!("remove [services.{}], or choose another name", name.value);
             section.fault(&name.place, "", what, &write);
-        } else {
-            let sound = settings.as_ref().filter(|_| !databases.contains_key(&group));
-            services.note(name.clone(), sound.map(|it| service::implied(it, &group)));
+        } else if !databases.contains_key(&group) {
+            services.note(name.clone(), settings.as_ref().map(|it| service::implied(it, &group)));
         }
         if let Some(settings) = &settings {
             let each = settings.endpoints.iter().map(|(plane, at)| (plane.clone(), at.endpoint()));
             endpoints.insert(name.value.clone(), each.collect());
         }
-        if let Some(other) = databases.get(&group) {
-            let what = format!("group `{group}` has the database `{}` already", other.name);
-            let write = "give each database its own group";
-            section.fault(&section.place_of("group"), "group", what, write);
-            continue;
+        let table = DatabaseTable { name: name.value, section, settings, others: Vec::new() };
+        match databases.get_mut(&group) {
+            Some(first) => first.add(table),
+            None => drop(databases.insert(group, table)),
         }
-        databases.insert(group, DatabaseTable { name: name.value, section, settings });
     }
     services.faulty.extend(unread);
     databases
@@ -124,6 +192,7 @@ fn read_settings(
         // Without a valid engine, any port avoids a second error.
         Some(EngineKind::Postgresql | EngineKind::Patroni) | None => Some(5432),
         Some(EngineKind::Mysql) => Some(3306),
+        Some(EngineKind::Files) => Some(FILES_PORT),
         Some(EngineKind::Hooks) => None,
     };
     if !section.has("endpoints") {
@@ -138,8 +207,23 @@ fn read_settings(
         endpoints.as_ref().and_then(|endpoints| usual_agents(section, endpoints))
     };
     let max_loss = read_max_loss(section, engine);
-    let rejoin = section.choice("rejoin", &[("ask", Rejoin::Ask), ("auto", Rejoin::Auto)]);
-    let within = section.time("within", &limits::DATABASE_WITHIN);
+    let (mut rejoins, mut within) =
+        ([("ask", Rejoin::Ask), ("auto", Rejoin::Auto)], limits::DATABASE_WITHIN);
+    if engine == Some(EngineKind::Files) {
+        // A rejoin discards no file, so it need not wait for anyone.
+        rejoins.reverse();
+        within.default = Some(FILES_WITHIN);
+        if max_loss == Some(MaxLoss::None) {
+            section.fault(
+                &section.place_of("max_loss"),
+                "max_loss",
+                "files cannot be copied synchronously".to_owned(),
+                "write a time",
+            );
+        }
+    }
+    let rejoin = section.choice("rejoin", &rejoins);
+    let within = section.time("within", &within);
     refuse_keys_of_agent(section);
     Some(Database {
         name: name.clone(),
@@ -150,14 +234,21 @@ fn read_settings(
         rejoin,
         within,
         peer: false,
+        others: BTreeMap::new(),
     })
 }
 
 /// Reads the key `engine`. Other names of known databases get their own advice.
 pub fn read_engine(section: &Section<'_>) -> Option<EngineKind> {
-    const ENGINES: &str = "\"postgresql\", \"mysql\", \"patroni\" or \"hooks\"";
+    const ENGINES: &str = "\"postgresql\", \"mysql\", \"patroni\", \"files\" or \"hooks\"";
     let text = section.text("engine", ENGINES)?;
-    let kinds = [EngineKind::Postgresql, EngineKind::Mysql, EngineKind::Patroni, EngineKind::Hooks];
+    let kinds = [
+        EngineKind::Postgresql,
+        EngineKind::Mysql,
+        EngineKind::Patroni,
+        EngineKind::Hooks,
+        EngineKind::Files,
+    ];
     if let Some(kind) = kinds.into_iter().find(|kind| kind.as_str() == text.value) {
         return Some(kind);
     }
@@ -232,7 +323,11 @@ fn addresses(
 fn read_max_loss(section: &Section<'_>, engine: Option<EngineKind>) -> Option<MaxLoss> {
     let limit = limits::MAX_LOSS;
     if !section.has("max_loss") {
-        let own = (engine == Some(EngineKind::Patroni)).then_some(PATRONI_MAX_LOSS);
+        let own = match engine {
+            Some(EngineKind::Patroni) => Some(PATRONI_MAX_LOSS),
+            Some(EngineKind::Files) => Some(FILES_MAX_LOSS),
+            _ => None,
+        };
         return own.or(limit.default).map(MaxLoss::AtMost);
     }
     let write =
@@ -249,9 +344,9 @@ fn read_max_loss(section: &Section<'_>, engine: Option<EngineKind>) -> Option<Ma
 /// Rejects the keys that belong in the table of the same name in `agent.toml`. The error points at
 /// the table's header, so that it quotes no password.
 fn refuse_keys_of_agent(section: &Section<'_>) {
-    for key in ["login", "tls", "data_dir"] {
+    for key in ["login", "tls", "data_dir", "paths", "exclude", "key"] {
         if section.has_name(key) && section.has(key) {
-            let what = "is a setting of the agent: controllers never log in to a database";
+            let what = "is a setting of the agent: controllers never log in to a database, or read its files";
             let write =
                 format!("move it to [{}] in agent.toml on each database host", section.path);
             section.fault(&section.place, key, what.to_owned(), &write);

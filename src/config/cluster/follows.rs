@@ -106,7 +106,7 @@ fn find_group(
     }
     let named = groups.sound.get_key_value(text.value.as_str()).map(|(group, _)| group);
     let of_database = || {
-        let found = databases.iter().find(|(_, database)| database.name.as_str() == text.value);
+        let found = databases.iter().find(|(_, database)| database.has_store(&text.value));
         found.map(|(group, _)| group)
     };
     let found = named.or_else(of_database).cloned();

@@ -132,6 +132,7 @@ fn read_group(
         needs: Vec::new(),
         gateways,
         public_name,
+        no_fallback: !section.boolean("fallback", true),
     })
 }
 

@@ -28,6 +28,9 @@ pub(super) fn read(group: &Section<'_>, exclusive: bool) -> Hooks {
                 "add `before`, or remove this key",
             );
         }
+        let timeout = section.time("journey_timeout", &limits::HOOK_JOURNEY);
+        hooks.journey =
+            program(&section, "journey").map(|program| HookProgram { program, timeout });
         hooks.wake = read_wake(&section);
         section.finish();
     }

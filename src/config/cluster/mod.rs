@@ -35,7 +35,7 @@ use std::borrow::Borrow;
 use std::net::SocketAddr;
 
 use self::addresses::{AddressOwner, Defaults};
-pub use self::databases::read_engine;
+pub use self::databases::{read_engine, store_rank};
 pub use self::planes::read_networks;
 pub use self::requests::{read_local_basic_auth, read_of_receiver};
 pub use self::zones::{domain_name, name_inside};

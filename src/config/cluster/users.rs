@@ -1,4 +1,4 @@
-//! Parses the keys of a group that act on what its users get: `max_errors` and `when_slow`.
+//! Parses the keys of a group that act on what its users get: `max_errors`, `when_slow` and `fallback`.
 
 use biplane_kernel::ledger::{Group, Mode, WhenSlow};
 
@@ -30,6 +30,18 @@ pub(super) fn check(group: &Section<'_>, settings: &Group) {
     };
     if policy.max_errors.is_some() && exclusive {
         refuse("max_errors", "needs both planes to answer users, and this group is exclusive");
+    }
+    if settings.no_fallback && exclusive {
+        refuse("fallback", "has no effect: no request reaches the standby of an exclusive group");
+    } else if settings.no_fallback {
+        let uses_standby = [
+            ("max_errors", policy.max_errors.is_some()),
+            ("when_slow", policy.when_slow.is_some()),
+            ("split", !split.is_empty()),
+        ];
+        for (key, _) in uses_standby.into_iter().filter(|(_, is_set)| *is_set) {
+            refuse(key, "sends requests to the other plane, which `fallback = false` forbids");
+        }
     }
     if policy.when_slow.is_none() {
         return;

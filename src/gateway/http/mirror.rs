@@ -151,6 +151,7 @@ impl Exchange<'_> {
             && *plane == self.entry.plane
             && active != RequestOutcome::Cancelled
             && !self.has_login
+            && !self.entry.no_fallback
             && self.is_picked(mirror, active)
             && let Some(copy) = self.copy(mirror, active)
         {

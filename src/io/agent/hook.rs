@@ -53,6 +53,15 @@ impl HookEnd {
         Self { well: false, how: how.into(), said: String::new() }
     }
 
+    /// Returns the last line of a failed hook's output, with how it ended.
+    pub fn into_result(self) -> Result<(), String> {
+        match self.said.lines().next_back() {
+            _ if self.well => Ok(()),
+            Some(last) => Err(format!("{last} ({})", self.how)),
+            None => Err(self.how),
+        }
+    }
+
     /// Returns the outcome of a hook that was never started.
     pub fn not_run(why: &str) -> Self {
         Self::badly(format!("not run: {why}"))

@@ -282,6 +282,9 @@ pub enum Action {
         acts: BTreeMap<GroupName, (PlaneName, Epoch)>,
         /// The groups whose started service is unhealthy.
         unwell: BTreeMap<GroupName, Unwell>,
+        /// The state of applications' processes.
+        #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
+        processes: BTreeMap<GroupName, crate::lease::ProcessReport>,
     },
     /// A holder confirms that it has stopped, for these fences.
     Return {
@@ -295,7 +298,13 @@ pub enum Action {
         resigns: BTreeSet<GroupName>,
     },
     /// An agent reports the state of its database.
-    Database { holder: Holder, group: GroupName, report: Box<DatabaseReport> },
+    Database {
+        holder: Holder,
+        group: GroupName,
+        report: Box<DatabaseReport>,
+        #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
+        stores: crate::lease::StoreReports,
+    },
     /// An operator lets the database server with this fork discard its transactions.
     Rejoin { group: GroupName, fork: String, reason: String },
     /// An operator gives the agents of a database an order, or ends it.

@@ -101,7 +101,7 @@ pub(crate) use sink::Sink;
 pub use upkeep_report::{BackupTrouble, UpkeepReport};
 pub use users::records::UserRates;
 pub use versions::{Raise, UpgradeShown};
-pub use view::database::{DatabaseSummary, OrderSummary, ServerSummary};
+pub use view::database::{DatabaseSummary, OrderSummary, ServerSummary, StoreSummary};
 pub use view::dependencies::{
     CuttingAgent, Dependencies, Dependency, DependencyKind, SiteDrillPlan,
 };

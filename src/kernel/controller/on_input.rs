@@ -459,6 +459,7 @@ fn take_forwarded(out: &mut Sink, from: MemberId, commands: Vec<Bytes>) {
             | Command::Standby(_)
             | Command::Lost { .. }
             | Command::CutShort { .. }
+            | Command::JourneyCalled { .. }
             | Command::Compared { .. }
             | Command::Ask { .. }
             | Command::AskOver { .. }

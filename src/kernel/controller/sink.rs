@@ -182,7 +182,9 @@ fn weight_of(command: &Command) -> usize {
         Command::Decide { moves, .. } | Command::Ask { moves, .. } => moves.len(),
         Command::Alarms { raised, cleared } => raised.len() + cleared.len(),
         Command::Register { groups, after, .. } => 4 + groups.len() + after.len(),
-        Command::Started { acts, unwell, .. } => 4 + acts.len() + unwell.len(),
+        Command::Started { acts, unwell, processes, .. } => {
+            4 + acts.len() + unwell.len() + 8 * processes.len()
+        }
         Command::Return { fences, after, resigns, .. } => {
             4 + fences.len() + after.len() + resigns.len()
         }
@@ -191,7 +193,7 @@ fn weight_of(command: &Command) -> usize {
         Command::Standby(StandbyNews::Seen { pages, crossings, .. }) => {
             4 + crossings.len() + pages.values().map(|pages| pages.len()).sum::<usize>()
         }
-        Command::Database { .. } => 32,
+        Command::Database { stores, .. } => 32 + 16 * stores.len(),
         Command::ForgetSeats { seats, .. } => seats.len(),
         Command::AskDevice { fences, .. }
         | Command::Confirm { fences, .. }
@@ -251,6 +253,7 @@ fn weight_of(command: &Command) -> usize {
         | Command::Relieve(_)
         | Command::Lost { .. }
         | Command::CutShort { .. }
+        | Command::JourneyCalled { .. }
         | Command::Advance { .. }
         | Command::Drain { .. } => 4,
     }

@@ -6,6 +6,7 @@ mod agent;
 mod cut;
 mod data;
 mod fault;
+mod journey;
 mod peak;
 mod record;
 mod regular;
@@ -20,6 +21,8 @@ pub use cut::{
 };
 pub use data::{DrillData, TestRow};
 pub use fault::{DrillFault, FaultRequest};
+pub use journey::Journey;
+pub(crate) use journey::{Call, Leg};
 pub use peak::Peaks;
 pub use record::{Drill, DrillKind};
 pub use regular::RegularDrill;

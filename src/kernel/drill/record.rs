@@ -10,6 +10,7 @@ use serde::{Deserialize, Serialize};
 
 use super::data::DrillData;
 use super::fault::DrillFault;
+use super::journey::Journey;
 use super::table::State;
 
 named! {
@@ -126,6 +127,9 @@ pub struct Drill {
     /// The test rows, if the drill moves a database. Recorded from ruleset 12 on.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub data: Option<DrillData>,
+    /// The progress of the group's hook `journey`. Recorded from ruleset 14 on.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub journey: Option<Journey>,
     /// The fault of an `errors` or `delay` drill.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub fault: Option<DrillFault>,
@@ -169,14 +173,20 @@ impl Drill {
         self.fault.as_ref().filter(|fault| fault.ended.is_none() && self.state != State::Ended)
     }
 
-    /// Returns whether the drill still waits for the first test row of its database.
+    /// Returns whether the drill still waits for the first test row of its database, or for its journey.
     pub fn is_preparing(&self) -> bool {
         self.data.as_ref().is_some_and(|data| data.started.is_none())
+            || self.journey.as_ref().is_some_and(|it| it.started.is_none())
     }
 
     /// Returns the time from which the recovery time counts.
     pub fn started(&self) -> LedgerTime {
-        self.data.as_ref().and_then(|data| data.started).unwrap_or(self.began.at)
+        let after_journey = || self.journey.as_ref()?.started;
+        self.data
+            .as_ref()
+            .and_then(|data| data.started)
+            .or_else(after_journey)
+            .unwrap_or(self.began.at)
     }
 
     /// Returns whether the group moved without evidence that its users arrived.
@@ -249,6 +259,7 @@ mod tests {
             took_ms: Some(took_ms),
             verification: None,
             data: None,
+            journey: None,
             fault: None,
             verdict: None,
             why: Reason::default(),

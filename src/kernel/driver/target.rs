@@ -300,6 +300,7 @@ pub(super) mod tests {
             former_groups: Vec::new(),
             hold: None,
             gateways: Vec::new(),
+            no_fallback: false,
         }
     }
 

@@ -12,6 +12,7 @@ mod duty;
 mod exchange;
 mod held;
 mod peer;
+mod processes;
 mod ready;
 mod reports;
 mod succession;
@@ -28,11 +29,13 @@ use held::AgentGroup;
 use serde::{Deserialize, Serialize};
 use watch::WatchdogState;
 
+use super::database::StoreReports;
 use super::held_lease::{Phase, RunPermit};
 use super::limits::MARKS;
 use super::renewal::{Holder, Refusal, RenewalReply, Unwell};
 
 pub use exchange::{AgentInput, AgentOutput, CheckRule, HookKind};
+pub use processes::ProcessLimits;
 pub use succession::{DatabaseSetup, LeaseRecord};
 
 /// Time for which an exiting agent tries to tell the controllers that it has stopped. Controllers
@@ -98,21 +101,12 @@ impl Agent {
         patience: Duration,
         now: Moment,
     ) -> Self {
-        let held = |(group, fenced): (GroupName, Option<Epoch>)| {
-            let own = (holder.clone(), group.clone(), plane.clone());
-            let fenced = fenced.filter(|_| !mutants::active(Mutant::M25FencesForgotten));
-            let mut held = AgentGroup::new(own, patience, fenced);
-            if let Some(setup) = databases.remove(&group) {
-                held.set_up_database(setup, now);
-            }
-            (group, held)
-        };
         let mut agent = Self {
             holder: holder.clone(),
             plane: plane.clone(),
             patience,
             now,
-            groups: fenced.into_iter().map(held).collect_map(),
+            groups: BTreeMap::new(),
             registering: RetriedRequest::default(),
             starting: RetriedRequest::default(),
             ailing: RetriedRequest::default(),
@@ -123,6 +117,9 @@ impl Agent {
             still: None,
             outputs: VecDeque::new(),
         };
+        for (group, fenced) in fenced {
+            agent.add_group(&group, fenced, databases.remove(&group));
+        }
         agent.turn();
         agent
     }
@@ -135,13 +132,34 @@ impl Agent {
         self.groups.entry(group.clone()).or_insert_with(|| AgentGroup::new(own, time_limit, None));
     }
 
+    /// Like [`Self::take_up`], for a group that an earlier process may have had.
+    pub fn add_group(
+        &mut self,
+        group: &GroupName,
+        fenced: Option<Epoch>,
+        database: Option<DatabaseSetup>,
+    ) {
+        let own = (self.holder.clone(), group.clone(), self.plane.clone());
+        let fenced = fenced.filter(|_| !mutants::active(Mutant::M25FencesForgotten));
+        let mut held = AgentGroup::new(own, self.patience, fenced);
+        if let Some(setup) = database {
+            held.set_up_database(setup, self.now);
+        }
+        self.groups.entry(group.clone()).or_insert(held);
+    }
+
+    /// Enables the `check` hook for the group's running service.
+    pub fn add_check(&mut self, group: &GroupName, rule: CheckRule) {
+        if let Some(held) = self.groups.get_mut(group) {
+            held.check = Some(rule);
+        }
+    }
+
     /// Enables the `check` hook for the running services of these groups.
     #[must_use]
     pub fn with_checks(mut self, rules: BTreeMap<GroupName, CheckRule>) -> Self {
         for (group, rule) in rules {
-            if let Some(held) = self.groups.get_mut(&group) {
-                held.check = Some(rule);
-            }
+            self.add_check(&group, rule);
         }
         self
     }
@@ -285,6 +303,14 @@ impl Agent {
                     }
                 }
             }
+            AgentInput::ProcessesTold(reported) => {
+                for (group, seq) in reported {
+                    self.groups
+                        .get_mut(&group)
+                        .into_iter()
+                        .for_each(|it| it.on_process_report_accepted(seq));
+                }
+            }
             AgentInput::Returned(fences) => {
                 for (group, fence) in fences {
                     if let Some(held) = self.groups.get_mut(&group) {
@@ -319,11 +345,12 @@ impl Agent {
                     group,
                     state,
                     local: LocalFacts::default(),
+                    stores: StoreReports::new(),
                 });
             }
-            AgentInput::ServerRead { group, state, local } => {
+            AgentInput::ServerRead { group, state, local, stores } => {
                 if let Some(held) = self.groups.get_mut(&group) {
-                    held.on_state(state, local);
+                    held.on_state(state, local, stores);
                 }
             }
             AgentInput::Reported { group, report } => {
@@ -408,11 +435,16 @@ impl Agent {
             held.review_database(now);
             held.act(group, now, (self.patience, self.watch.as_ref()), &mut self.outputs);
             held.tend_database(group, now, &mut self.outputs);
+            held.tend_processes(group, now, &mut self.outputs);
             if let Some(request) = held.peer_request(&self.holder, now) {
                 self.outputs.push_back(AgentOutput::AskPeer(Box::new(request)));
             }
-            if let Some(report) = held.database_report(now).map(Box::new) {
-                self.outputs.push_back(AgentOutput::Report { group: group.clone(), report });
+            if let Some((report, stores)) = held.database_report(now) {
+                self.outputs.push_back(AgentOutput::Report {
+                    group: group.clone(),
+                    report: Box::new(report),
+                    stores,
+                });
             }
             if let Some(renewal) = held.renewal(&self.plane, now) {
                 renewals.push(renewal);
@@ -427,6 +459,7 @@ impl Agent {
         }
         self.register();
         self.send_started();
+        self.send_process_reports();
         self.send_unhealthy();
         self.send_returns();
         self.resign();

@@ -8,6 +8,7 @@ use serde::{Deserialize, Serialize};
 
 use super::database::DatabaseEntry;
 use super::group_lease::GroupLease;
+use super::processes::ProcessOrder;
 use super::terms::Terms;
 
 /// The lease of one exclusive group, as agents and gateways see it.
@@ -50,6 +51,9 @@ pub struct LeaseEntry {
     /// The group's database, if it has one.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub database: Option<Box<DatabaseEntry>>,
+    /// The order for the group's processes. Present from ruleset 14 on, and agents then report on them.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub processes: Option<ProcessOrder>,
 }
 
 /// A fence in effect, which revokes the lease of a plane.
@@ -81,6 +85,7 @@ impl LeaseEntry {
             keep,
             since: group_lease.began(),
             database: None,
+            processes: None,
         }
     }
 

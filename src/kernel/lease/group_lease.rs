@@ -16,6 +16,7 @@ use serde::{Deserialize, Serialize};
 use super::fenced_by::DeviceRequestId;
 use super::lease_error::{LeaseResult, TenureError};
 use super::limits::{REGISTERED, RUNS_FOLLOWED};
+use super::processes::ProcessReport;
 use super::renewal::{Holder, Run, Unwell};
 use super::terms::Terms;
 
@@ -70,6 +71,9 @@ pub struct Registration {
     /// one.
     #[serde(default, skip_serializing_if = "BTreeSet::is_empty")]
     pub after: BTreeSet<Run>,
+    /// The last report about an application's processes. Since ruleset 14.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub processes: Option<Box<ProcessReport>>,
 }
 
 impl Registration {
@@ -300,7 +304,16 @@ impl GroupLease {
         let unwell = None;
         let gateway = false;
         let after = before;
-        let taken = Registration { host, at: index, standing, acts, unwell, gateway, after };
+        let taken = Registration {
+            host,
+            at: index,
+            standing,
+            acts,
+            unwell,
+            gateway,
+            after,
+            processes: None,
+        };
         self.seats.insert(holder, taken);
         Ok(())
     }
@@ -402,6 +415,27 @@ impl GroupLease {
         let known = self.seats.get_mut(holder).filter(live).ok_or(TenureError::Unknown {})?;
         if !known.has_stopped(epoch) {
             (known.acts, known.unwell) = (Some(epoch), None);
+        }
+        Ok(())
+    }
+
+    /// Returns the live agents' reports about processes under the present lease.
+    pub(crate) fn processes(&self) -> impl Iterator<Item = &ProcessReport> {
+        let live = self.seats.values().filter(|it| it.standing == RegistrationState::Live {});
+        live.filter_map(|it| it.processes.as_deref())
+            .filter(|it| self.active() == Some((&it.plane, it.epoch)))
+    }
+
+    /// Records an agent's report, unless a later one has overtaken it.
+    pub(crate) fn note_processes(&mut self, holder: &Holder, report: ProcessReport) -> LeaseResult {
+        if self.active() != Some((&report.plane, report.epoch)) {
+            return Err(TenureError::NotActive { epoch: report.epoch });
+        }
+        let holder = RegisteredHolder { plane: report.plane.clone(), holder: holder.clone() };
+        let live = |known: &&mut Registration| known.standing == RegistrationState::Live {};
+        let known = self.seats.get_mut(&holder).filter(live).ok_or(TenureError::Unknown {})?;
+        if known.processes.as_ref().is_none_or(|last| last.seq < report.seq) {
+            known.processes = Some(Box::new(report));
         }
         Ok(())
     }

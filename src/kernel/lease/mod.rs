@@ -17,6 +17,7 @@
 //! - `grant`: the controller's reply to a renewal.
 //! - `fence_times`: the times at which a controller applied the entries that it waits for.
 //! - `held_lease`: when a holder may run the service and when it must stop.
+//! - `processes`: the planned stop of an application.
 //! - `database`: roles, positions and the bound on lost writes, for a replicated database.
 
 mod fenced_by;
@@ -30,6 +31,7 @@ mod grant;
 mod group_lease;
 mod held_lease;
 mod lease_error;
+mod processes;
 mod renewal;
 mod settings;
 mod terms;
@@ -38,10 +40,13 @@ mod unhealthy;
 #[cfg(test)]
 mod tests;
 
-pub use agent::{Agent, AgentInput, AgentOutput, CheckRule, DatabaseSetup, HookKind, LeaseRecord};
+pub use agent::{
+    Agent, AgentInput, AgentOutput, CheckRule, DatabaseSetup, HookKind, LeaseRecord, ProcessLimits,
+};
 pub use database::{
     Database, DatabaseEntry, DatabaseOrder, DatabaseReport, KeptBound, OrderKind, OrderWish,
-    PeerReply, PeerRequest, Rejoin, ReplicationReport,
+    PeerReply, PeerRequest, Rejoin, ReplicationReport, Store, StoreProgress, StoreReport,
+    StoreReports,
 };
 pub use entry::{FenceEntry, LeaseEntry};
 pub use fence_times::FenceTimes;
@@ -52,6 +57,7 @@ pub use group_lease::{
 };
 pub use held_lease::{HeldLease, HolderAction, Phase, RunPermit};
 pub use lease_error::TenureError;
+pub use processes::{ProcessOrder, ProcessReport, ProcessState};
 pub use renewal::Unwell;
 pub use renewal::{Holder, ParseRunError, Refusal, Renewal, RenewalReply, Run};
 pub use settings::{Enforcement, Exclusive};

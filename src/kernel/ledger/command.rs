@@ -286,6 +286,9 @@ pub enum Command {
         /// The groups whose service is unhealthy. Since ruleset 5.
         #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
         unwell: BTreeMap<GroupName, Unwell>,
+        /// The state of applications' processes. Since ruleset 14.
+        #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
+        processes: BTreeMap<GroupName, crate::lease::ProcessReport>,
     },
     /// A holder confirms that its services have stopped for these fences. Since ruleset 4.
     Return {
@@ -302,7 +305,15 @@ pub enum Command {
         resigns: BTreeSet<GroupName>,
     },
     /// An agent reports the state of its database. Since ruleset 12.
-    Database { request: RequestKey, holder: Holder, group: GroupName, report: Box<DatabaseReport> },
+    Database {
+        request: RequestKey,
+        holder: Holder,
+        group: GroupName,
+        report: Box<DatabaseReport>,
+        /// Since ruleset 14.
+        #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
+        stores: crate::lease::StoreReports,
+    },
     /// An operator lets a forked database server discard the transactions that the primary lacks.
     /// Since ruleset 12.
     Rejoin {
@@ -399,6 +410,8 @@ pub enum Command {
     /// Ends a drill early because a condition in the group's `abort` table is met. The group rolls
     /// back or returns immediately. Since ruleset 5.
     CutShort { drill: DrillId, why: Reason },
+    /// The result of the call of a drill's journey that follows `passed` successful ones. Since ruleset 14.
+    JourneyCalled { drill: DrillId, passed: u8, failure: Option<Reason> },
     /// An operator aborts a drill. The group stays on its original plane, or returns to it
     /// immediately. Since ruleset 5.
     AbortDrill {

@@ -20,7 +20,9 @@ impl Command {
             Self::Alarms { raised, .. } => {
                 raised.iter_mut().for_each(|it| form.convert(&mut it.text));
             }
-            Self::Scheduled { skip, .. } => skip.iter_mut().for_each(|it| form.convert(it)),
+            Self::Scheduled { skip: why, .. } | Self::JourneyCalled { failure: why, .. } => {
+                why.iter_mut().for_each(|it| form.convert(it))
+            }
             Self::HookEnded { receipt, .. } | Self::WakeEnded { receipt, .. } => {
                 form.convert(&mut receipt.text);
             }

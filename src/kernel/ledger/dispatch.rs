@@ -11,6 +11,7 @@ use super::author::{OperatorChange, RequestKey};
 use super::database::apply as database;
 use super::database::order::give_order;
 use super::drill::apply::{abort_drill, cut_drill_short, start_drill};
+use super::drill::journey::journey_called;
 use super::drill::schedule::run_schedule;
 use super::evacuation::apply::{abort_evacuation, begin_evacuation};
 use super::freeze::apply::{freeze, freeze_window};
@@ -121,6 +122,7 @@ pub(super) fn apply_command(l: &mut Ledger, e: &mut Entry, command: Command) {
         Command::AbortDrill { request, by, drill, reason } => once(l, e, request, |l, e| abort_drill(l, e, by, drill, reason)),
         Command::Scheduled { group, at, skip } => run_schedule(l, e, &group, at, skip),
         Command::CutShort { drill, why } => cut_drill_short(l, e, drill, why),
+        Command::JourneyCalled { drill, passed, failure } => journey_called(l, e, drill, passed, failure),
         Command::Shift(it) => once(l, e, it.request, |l, e| begin_shift(l, e, it, Origin::Operator).map(Outcome::Shift)),
         Command::Compared { shift, epoch, compared } => shift_compared(l, e, shift, epoch, compared),
         Command::Relieve(it) => relieve(l, e, it),
@@ -132,10 +134,12 @@ pub(super) fn apply_command(l: &mut Ledger, e: &mut Entry, command: Command) {
 
         Command::Register { request, holder, host, planes, groups, after, gateway } =>
             once(l, e, request, |l, e| register(l, e, &holder, RegisteringProcess { host, after, gateway }, &planes, groups)),
-        Command::Started { request, holder, acts, unwell } => once(l, e, request, |l, e| started(l, e, &holder, acts, unwell)),
+        Command::Started { request, holder, acts, unwell, processes } =>
+            once(l, e, request, |l, e| started(l, e, &holder, acts, unwell, processes)),
         Command::Return { request, holder, fences, after, resigns } =>
             once(l, e, request, |l, e| returned(l, e, &holder, &after, &resigns, fences)),
-        Command::Database { request, holder, group, report } => once(l, e, request, |l, e| database::report(l, e, &holder, group, *report)),
+        Command::Database { request, holder, group, report, stores } =>
+            once(l, e, request, |l, e| database::report(l, e, &holder, group, *report, stores)),
         Command::Rejoin { request, by, group, fork, reason } => once(l, e, request, |l, e| database::rejoin(l, e, &by, &group, fork, reason)),
         Command::Order { request, by, group, wish, reason } => once(l, e, request, |l, e| give_order(l, e, by, &group, wish, reason)),
         Command::RemoveHolder { request, by, name, reason } => once(l, e, request, |l, e| remove_holder(l, e, &by, &name, reason)),
@@ -189,6 +193,7 @@ fn refusal_if_unsupported(ruleset: u32, command: &Command) -> Option<RefusalReas
         Command::Slow { .. } => (super::ARBITER_SINCE, "unknown variant `slow`"),
         Command::Withdraw { .. } => (super::ARBITER_SINCE, "unknown variant `withdraw`"),
         Command::HoldUsers { .. } => (super::ARBITER_SINCE, "unknown variant `hold-users`"),
+        Command::JourneyCalled { .. } => (super::ARBITER_SINCE, "unknown variant `journey-called`"),
         Command::WakeEnded { .. } => (WAKE_SINCE, "unknown variant `wake-ended`"),
         Command::Members(_) => (MEMBERS_SINCE, "unknown variant `members`"),
         Command::Token { change, .. } if change.creates_proposer() => {

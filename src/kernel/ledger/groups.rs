@@ -12,7 +12,7 @@ use serde::{Deserialize, Serialize};
 use super::Cluster;
 use super::approval::ask::ApprovalKey;
 use super::database::state::{DatabaseKey, DatabaseStatus};
-use super::drill::state::DrillKey;
+use super::drill::state::{DrillKey, FailedDrill};
 use super::freeze::restriction::{FreezeKey, Restriction};
 use super::outage::month::{Downtime, OutageKey};
 use super::outage::times::MeasuredFault;
@@ -121,6 +121,9 @@ pub struct GroupState {
     /// The gateways that DNS does not give out. Since ruleset 14.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub withdrawn: Option<Arc<Withdrawn>>,
+    /// Since ruleset 14.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub failed_drill: Option<Arc<FailedDrill>>,
 }
 
 store! {
@@ -199,7 +202,9 @@ owners! {
     database_mut(DatabaseKey) -> DatabaseFields { database: Option<Arc<DatabaseStatus>> }
     freeze_mut(FreezeKey) -> FreezeFields { frozen: Option<Reason>, frozen_by: Option<Restriction> }
     approval_mut(ApprovalKey) -> ApprovalFields { ask: Option<AskId> }
-    drill_mut(DrillKey) -> DrillFields { drilled: Option<WallTime>, scheduled: Option<WallTime> }
+    drill_mut(DrillKey) -> DrillFields {
+        drilled: Option<WallTime>, scheduled: Option<WallTime>, failed_drill: Option<Arc<FailedDrill>>
+    }
     shift_mut(ShiftKey) -> ShiftFields { tried: Option<Arc<TrialResult>>, next_relief: Option<LedgerTime> }
     split_mut(SplitKey) -> SplitFields { split: Option<Box<SplitReturn>> }
     outage_mut(OutageKey) -> OutageFields {

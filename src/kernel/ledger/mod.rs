@@ -354,6 +354,8 @@ pub mod limits {
     pub const WAY_IN_DEAD: Duration = Duration::from_secs(5);
     /// The longest time for which gateways make users wait for a planned move.
     pub const USERS_HELD: Duration = Duration::from_secs(10);
+    /// The same, if the move stops and starts an application, or copies files.
+    pub const USERS_HELD_FOR_RESTART: Duration = Duration::from_secs(60);
     /// Time for which a stopping gateway serves on after DNS has withdrawn it: the default TTL.
     pub const WITHDRAWN_BEFORE_STOP: Duration = Duration::from_secs(5);
     /// Time for which users wait while a stopping gateway closes their application's database connections.

@@ -44,6 +44,7 @@ fn route_to(plane: usize, counter: u64) -> RouteEntry {
         former_groups: Vec::new(),
         hold: None,
         gateways: Vec::new(),
+        no_fallback: false,
     }
 }
 

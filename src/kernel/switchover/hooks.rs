@@ -25,6 +25,8 @@ named! {
         Wake = "wake",
         /// Runs when a switchover whose `before` hook has begun is undone or replaced.
         Undo = "undo",
+        /// Writes or reads something as a user does, in a drill.
+        Journey = "journey",
     }
 }
 
@@ -79,6 +81,9 @@ pub struct Hooks {
     /// Takes back what `before` has begun. Since ruleset 14.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub undo: Option<HookProgram>,
+    /// Writes and reads as a user does, before, during and after a drill. Since ruleset 14.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub journey: Option<HookProgram>,
 }
 
 impl Hooks {
@@ -88,6 +93,7 @@ impl Hooks {
             && self.replication.is_none()
             && self.wake.is_none()
             && self.undo.is_none()
+            && self.journey.is_none()
     }
 
     /// Returns the program of `hook`, if one is configured.
@@ -97,6 +103,7 @@ impl Hooks {
             Hook::Replication => self.replication.as_ref().map(|replication| &replication.program),
             Hook::After => self.after.as_ref(),
             Hook::Undo => self.undo.as_ref(),
+            Hook::Journey => self.journey.as_ref(),
             Hook::Wake => self.wake.as_ref().map(|wake| &wake.program),
         }
     }

@@ -13,7 +13,7 @@ mod wake;
 
 pub use biplane_model::Origin;
 pub use conditions::Guards;
-pub use data_loss::DataLoss;
+pub use data_loss::{DataLoss, StoreLoss};
 pub use failed_check::FailedCheck;
 pub use hooks::{
     AcceptedLoss, Hook, HookNote, HookNotes, HookProgram, Hooks, Intervention, KnownLag,

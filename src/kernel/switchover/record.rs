@@ -199,6 +199,9 @@ pub struct HeldUsers {
     /// The index of the log entry from which the first of them wait.
     pub index: u64,
     pub stage: HoldStage,
+    /// Whether the move restarts an application, for which users wait longer.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub is_long: bool,
 }
 
 /// How far a hold reaches. A running request may still have to connect to the moving database, so
@@ -210,10 +213,12 @@ pub enum HoldStage {
     Dependents,
     /// Also those of the moving group.
     Own,
+    /// The agents stop the processes of the moving group and of its followers.
+    Stop,
 }
 
 impl HoldStage {
-    pub(crate) const ALL: [Self; 2] = [Self::Dependents, Self::Own];
+    pub(crate) const ALL: [Self; 3] = [Self::Dependents, Self::Own, Self::Stop];
 }
 
 /// The effect of a switchover on users.
@@ -292,9 +297,10 @@ impl Switchover {
         self.state = before.next(event)?;
         self.stuck_in = (self.state == State::Stuck).then_some(before);
         // A move that is routed back has only given its source the lease. Its users wait for the start.
-        if !matches!(self.state, State::Fencing | State::Activating | State::Undoing)
-            && event != Event::UndoRouted
-        {
+        // So do those of a move that is cancelled after it has stopped processes.
+        let restarts =
+            event == Event::UndoRouted || (event == Event::Abandon && self.has_stopped_processes());
+        if !matches!(self.state, State::Fencing | State::Activating | State::Undoing) && !restarts {
             self.handover.held_users = None;
         }
         let step = match event {
@@ -322,6 +328,11 @@ impl Switchover {
         };
         self.note(step.as_str(), at, wall, term);
         Ok(())
+    }
+
+    /// Returns whether users wait while the agents have the order to stop processes, or to start them again.
+    pub(crate) fn has_stopped_processes(&self) -> bool {
+        self.handover.held_users.is_some_and(|it| it.stage == HoldStage::Stop)
     }
 
     /// Returns whether the hook `undo` is to run. It may release users, so it waits as long as they do.
@@ -369,7 +380,9 @@ impl Switchover {
 
     /// Returns whether the switchover has stopped the service or changed the route.
     pub(crate) fn has_interrupted(&self) -> bool {
-        self.steps.iter().any(|it| it.step == Step::Fencing || it.step == Step::Routed)
+        self.steps.iter().any(|it| {
+            [Step::Stopping, Step::Fencing, Step::Routed].iter().any(|step| it.step == *step)
+        })
     }
 
     /// Returns whether the switchover should have ended by `now`, and has not.

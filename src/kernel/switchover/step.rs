@@ -14,6 +14,7 @@ labelled! {
         Paused = "paused",
         Resumed = "resumed",
         Abandoned = "abandoned",
+        Stopping = "stopping",
         Fencing = "fencing",
         Fenced = "fenced",
         ActivatingAgain = "activating-again",

@@ -3,6 +3,7 @@
 //!
 //! - `steps`: the steps that change the server, and the rule that nothing changes before adoption.
 //! - `queries`: `state` and `mark`, which run beside those steps.
+//! - `stores`: several stores as one engine. `hook_engine` is that of one with hooks.
 //! - `stored`: what the guard and the agent's next process need on disk.
 //! - `topology`: the servers' addresses, as far as they may get the login.
 //! - `peer`: the exchange with the other plane's agent.
@@ -12,6 +13,7 @@
 //! - `review`: the same checks, repeated while the agent runs.
 //! - `orders`: maintenance, restarts and rebuilds, and the engine's upkeep between them.
 
+mod hook_engine;
 mod orders;
 mod peer;
 mod preflight;
@@ -21,26 +23,30 @@ mod review;
 mod steps;
 mod storage;
 mod stored;
+mod stores;
 mod topology;
 
 use std::collections::BTreeMap;
+use std::path::PathBuf;
 use std::sync::atomic::AtomicBool;
 use std::sync::{Arc, Mutex};
 
 use biplane_database::{Engine, EngineContext, EngineSettings};
 use biplane_io::agent::{AgentStoreError, DatabaseFiles};
-use biplane_kernel::lease::{DatabaseEntry, HookKind, LeaseEntry};
+use biplane_kernel::lease::{DatabaseEntry, HookKind, LeaseEntry, StoreReports};
 use biplane_model::{Address, EngineKind, GroupName, PlaneName};
 use biplane_net::secret_hosts::SecretHosts;
 use tokio::time::Instant;
 
-use crate::config::AgentSettings;
+use crate::config::{AgentFile, Hooks};
+use hook_engine::HookEngine;
 pub(super) use peer::{PeerAsker, answer_peer};
-pub use preflight::{PreflightError, preflight};
+pub use preflight::{PreflightError, preflight, preflight_file};
 pub(super) use problems::mismatch;
 use review::Review;
 pub(super) use steps::Extent;
 pub(super) use stored::LeaseRecords;
+use stores::Stores;
 use tokio::sync::{RwLock, watch};
 
 use super::hooks::HookRunner;
@@ -55,6 +61,8 @@ pub(super) struct Database {
     plane: PlaneName,
     /// `None` if the user's hooks control the server.
     engine: Option<Arc<dyn Engine>>,
+    /// The same engine, if it stands for several stores.
+    stores: Option<Arc<Stores>>,
     /// The engine that `agent.toml` names.
     kind: EngineKind,
     secret_hosts: SecretHosts,
@@ -81,21 +89,47 @@ pub(super) struct Database {
     obeyed: Mutex<Option<u64>>,
 }
 
-/// Opens the databases in `settings`. This changes nothing on disk.
-pub(super) fn open(settings: &AgentSettings, hooks: &Arc<HookRunner>) -> Databases {
-    let mut databases = Databases::new();
-    for (group, database) in &settings.databases {
-        let files = DatabaseFiles::new(&settings.data_dir, group);
-        let context =
-            EngineContext { plane: settings.plane.clone(), directory: files.engine_dir() };
-        let database = Database {
+impl Database {
+    /// Opens the group's stores, if it has any. This changes nothing on disk. The engine keeps its files in
+    /// `directory`, or else in the agent's `data_dir`.
+    pub(super) fn open(
+        file: &AgentFile,
+        group: &GroupName,
+        hooks: &Arc<HookRunner>,
+        directory: Option<PathBuf>,
+    ) -> Option<Self> {
+        let settings = &file.settings;
+        let (database, files) =
+            (settings.databases.get(group)?, DatabaseFiles::new(&settings.data_dir, group));
+        let context = EngineContext {
+            plane: settings.plane.clone(),
+            directory: directory.unwrap_or_else(|| files.engine_dir()),
+        };
+        let entry = watch::Sender::new(files.entry().ok().flatten());
+        let stores = file.stores.get(group).map(|stores| {
+            let hook_engine =
+                |own: &Hooks| HookEngine::new(group.clone(), own.clone(), Arc::clone(hooks));
+            Arc::new(Stores::open(
+                stores,
+                &context,
+                hook_engine,
+                settings.secret_hosts.clone(),
+                entry.subscribe(),
+            ))
+        });
+        let engine = match &stores {
+            Some(stores) => Some(Arc::<Stores>::clone(stores) as Arc<dyn Engine>),
+            None => database.engine.clone().map(|engine| engine.open(context)),
+        };
+        Some(Self {
             group: group.clone(),
             plane: settings.plane.clone(),
-            engine: database.engine.clone().map(|engine| engine.open(context)),
+            engine,
+            stores,
             kind: database.engine.as_ref().map_or(EngineKind::Hooks, EngineSettings::kind),
             secret_hosts: settings.secret_hosts.clone(),
             hooks: Arc::clone(hooks),
-            entry: watch::Sender::new(files.entry().ok().flatten()),
+            entry,
             files,
             adoption_stored: AtomicBool::new(false),
             lease_stored: AtomicBool::new(true),
@@ -106,23 +140,45 @@ pub(super) fn open(settings: &AgentSettings, hooks: &Arc<HookRunner>) -> Databas
             was_primary: AtomicBool::new(false),
             steps: RwLock::default(),
             obeyed: Mutex::default(),
-        };
-        databases.insert(group.clone(), Arc::new(database));
+        })
     }
-    databases
-}
 
-/// Creates the directories of all databases.
-pub(super) fn create_directories(databases: &Databases) -> Result<(), AgentStoreError> {
-    databases.values().try_for_each(|database| database.files.create())
-}
+    pub(super) fn create_directories(&self) -> Result<(), AgentStoreError> {
+        self.files.create()?;
+        self.stores.iter().flat_map(|it| it.own_directories()).try_for_each(|name| {
+            let file = self.files.engine_dir().with_file_name(name);
+            std::fs::create_dir_all(&file).map_err(|why| AgentStoreError::File { file, why })
+        })
+    }
 
-impl Database {
+    /// Returns what the last state says about each store, if the controllers know of more than a server.
+    pub(super) fn store_reports(&self) -> StoreReports {
+        let is_known = self
+            .cluster()
+            .is_some_and(|it| !it.others.is_empty() || it.engine == EngineKind::Files);
+        self.stores.as_ref().filter(|_| is_known).map(|it| it.reports()).unwrap_or_default()
+    }
+
+    /// Runs until the future is dropped.
+    pub(super) async fn copy_files(self: Arc<Self>) {
+        if let Some(stores) = &self.stores {
+            stores.copy_files().await;
+        }
+    }
+
+    /// Only now is the position of files final, because they cannot refuse a write.
+    pub(super) async fn on_processes_stopped(&self) {
+        if let Some(stores) = self.stores.as_ref().filter(|_| self.is_adopted()) {
+            stores.close_files().await;
+        }
+    }
+
     /// Records the group's entry in a new lease table.
     fn follow_entry(&self, entry: Option<&LeaseEntry>) {
         // A controller that has no state yet sends an empty table.
         if entry.is_some() && self.entry.borrow().as_ref() != entry {
             self.entry.send_replace(entry.cloned());
+            self.stores.iter().for_each(|it| it.pass_entry_on());
         }
     }
 

@@ -20,13 +20,14 @@ use biplane_io::agent::{FileLock, RunningHooks, StoredLease};
 use biplane_kernel::lease::{HookKind, LeaseRecord};
 use biplane_model::{GroupName, Moment};
 
-use crate::config::AgentSettings;
+use crate::config::{AgentFile, AgentSettings};
 pub use keeper::GuardCommand;
 pub(super) use keeper::GuardKeeper;
 use tokio::time::{sleep, timeout};
 use tokio_util::sync::CancellationToken;
 
 use super::database::{self, Database};
+use super::group::Group;
 use super::hooks::{HookOrder, HookRunner};
 use crate::clock::Clock;
 use crate::limits::{AGENT_ANSWER, GUARD_GRACE, GUARD_POLL};
@@ -50,12 +51,19 @@ pub async fn run_guard(
     orphaned: CancellationToken,
     stop: CancellationToken,
 ) {
-    let settings = Arc::new(settings);
+    run_guard_of(settings.into(), orphaned, stop).await;
+}
+
+/// Like [`run_guard`], and it stops a group's processes with its stores.
+pub async fn run_guard_of(file: AgentFile, orphaned: CancellationToken, stop: CancellationToken) {
+    let settings = Arc::new(file.settings.clone());
     let hooks = Arc::new(HookRunner::unrecorded(Arc::clone(&settings)));
-    let databases = database::open(&settings, &hooks);
+    let groups = super::group::open(&file, &hooks, |_| true);
     let replaced = CancellationToken::new();
     let guard = Guard { settings: &settings, orphaned, stop, replaced: replaced.clone() };
-    let watches = databases.iter().map(|(group, database)| guard.watch(group, database));
+    let watches = groups
+        .iter()
+        .filter_map(|(name, group)| Some(guard.watch(name, group, group.database.as_ref()?)));
     tokio::select! {
         _ = futures_util::future::join_all(watches) => {}
         () = stay_in_charge(&settings.data_dir, &replaced) => {}
@@ -96,13 +104,15 @@ struct Guard<'a> {
 }
 
 impl Guard<'_> {
-    async fn watch(&self, group: &GroupName, database: &Database) {
+    async fn watch(&self, name: &GroupName, group: &Group, database: &Database) {
         while !self.replaced.is_cancelled() {
             // This must be known before the lease is read: a living agent may store one later.
             let orphaned = self.orphaned.is_cancelled();
             match database.files.lease() {
                 Ok(None) if orphaned => return,
-                Ok(Some(lease)) if self.is_due(&lease) => self.fence(group, database, lease).await,
+                Ok(Some(lease)) if self.is_due(&lease) => {
+                    self.fence(name, group, database, lease).await
+                }
                 Ok(_) | Err(_) => {}
             }
             sleep(GUARD_POLL).await;
@@ -114,7 +124,13 @@ impl Guard<'_> {
         abandoned || lease.record.as_ref().is_none_or(|record| Clock.now() >= fence_at(record))
     }
 
-    async fn fence(&self, group: &GroupName, database: &Database, seen: StoredLease) {
+    async fn fence(
+        &self,
+        group: &GroupName,
+        parts: &Group,
+        database: &Database,
+        seen: StoredLease,
+    ) {
         // An agent holds this lock only for a moment, unless it was paused in that moment.
         let _lock = timeout(GUARD_POLL * 2, acquire(|| database.files.lock_fence())).await;
         let lease = database.files.lease().unwrap_or(Some(seen));
@@ -132,7 +148,7 @@ impl Guard<'_> {
         let fenced = super::within(
             time_limit,
             &kill,
-            database.run(order, database::Extent::OwnServer, kill.clone()),
+            parts.run(order, database::Extent::OwnServer, false, kill.clone()),
         )
         .await;
         if !fenced {

@@ -30,26 +30,39 @@ pub(super) struct HookOrder {
 /// Runs the hooks of one agent.
 #[derive(Debug)]
 pub(super) struct HookRunner {
-    settings: Arc<AgentSettings>,
+    /// It changes only by further groups.
+    settings: Mutex<Arc<AgentSettings>>,
     cgroups: Option<Cgroups>,
     /// The record of running hooks. Only the process that has locked the data directory has it.
     begun: Option<Arc<Mutex<RunningHooks>>>,
 }
 
+/// Returns a problem if the program of a required hook is missing or not executable.
+pub(super) fn missing_program(
+    Hooks { activate, fence, state, follow, .. }: &Hooks,
+) -> Option<String> {
+    let runs = |program: &str| {
+        std::fs::metadata(program)
+            .is_ok_and(|found| found.is_file() && found.permissions().mode() & 0o111 != 0)
+    };
+    let required = [("activate", activate), ("fence", fence), ("state", state), ("follow", follow)];
+    required.into_iter().find_map(|(hook, words)| {
+        let program = words.first().filter(|program| !runs(program))?;
+        Some(format!("its hook `{hook}` cannot run: there is no program {program}"))
+    })
+}
+
 impl HookRunner {
-    /// Returns a problem if the program of a required hook is missing or not executable.
+    pub(super) fn settings(&self) -> Arc<AgentSettings> {
+        Arc::clone(&locked(&self.settings))
+    }
+
+    pub(super) fn set_settings(&self, settings: Arc<AgentSettings>) {
+        *locked(&self.settings) = settings;
+    }
+
     pub(super) fn missing(&self, group: &GroupName) -> Option<String> {
-        let Hooks { activate, fence, state, follow, .. } = self.settings.groups.get(group)?;
-        let runs = |program: &str| {
-            std::fs::metadata(program)
-                .is_ok_and(|found| found.is_file() && found.permissions().mode() & 0o111 != 0)
-        };
-        let required =
-            [("activate", activate), ("fence", fence), ("state", state), ("follow", follow)];
-        required.into_iter().find_map(|(hook, words)| {
-            let program = words.first().filter(|program| !runs(program))?;
-            Some(format!("its hook `{hook}` cannot run: there is no program {program}"))
-        })
+        missing_program(self.settings().groups.get(group)?)
     }
 
     /// Creates the runner. It first kills hooks left by an earlier agent, so that none of them can
@@ -78,7 +91,11 @@ impl HookRunner {
                 }
             },
         };
-        let hands = Self { settings, cgroups, begun: Some(Arc::new(Mutex::new(begun))) };
+        let hands = Self {
+            settings: Mutex::new(settings),
+            cgroups,
+            begun: Some(Arc::new(Mutex::new(begun))),
+        };
         tracing::info!(
             kill_hooks_by = hands.kill_by(),
             "hooks are killed as a {}",
@@ -89,7 +106,7 @@ impl HookRunner {
 
     /// Creates a runner for a process other than the agent. It writes nothing to disk.
     pub(super) const fn unrecorded(settings: Arc<AgentSettings>) -> Self {
-        Self { settings, cgroups: None, begun: None }
+        Self { settings: Mutex::new(settings), cgroups: None, begun: None }
     }
 
     /// Returns the `kill_hooks_by` method in effect.
@@ -132,9 +149,20 @@ impl HookRunner {
         extra: Vec<(&'static str, String)>,
         kill: CancellationToken,
     ) -> HookEnd {
+        let program = self.program(&order.group, order.hook);
+        self.execute_program(order, program, extra, kill).await
+    }
+
+    /// Like [`Self::execute`], for the hook of one of the group's stores.
+    pub(super) async fn execute_program(
+        &self,
+        order: HookOrder,
+        program: Vec<String>,
+        extra: Vec<(&'static str, String)>,
+        kill: CancellationToken,
+    ) -> HookEnd {
         let environment = [self.environment(&order), extra].concat();
         let HookOrder { group, hook, by, .. } = order;
-        let program = self.program(&group, hook).to_vec();
         let cgroup = self.cgroup(&group, hook);
         match WaitingHook::begin(HookRun { hook, program, environment, cgroup }) {
             Ok(waiting) => self.run_noted(&group, waiting, by, kill).await,
@@ -151,7 +179,7 @@ impl HookRunner {
         };
         vec![
             ("BIPLANE_GROUP", order.group.to_string()),
-            ("BIPLANE_PLANE", self.settings.plane.to_string()),
+            ("BIPLANE_PLANE", self.settings().plane.to_string()),
             ("BIPLANE_HOOK", hook.as_str().to_owned()),
             ("BIPLANE_EPOCH", order.epoch.map(|epoch| epoch.to_string()).unwrap_or_default()),
             ("BIPLANE_REASON", order.reason.to_owned()),
@@ -160,24 +188,18 @@ impl HookRunner {
     }
 
     /// Returns a hook's program and arguments, or nothing if it is not configured.
-    pub(super) fn program(&self, group: &GroupName, hook: HookKind) -> &[String] {
-        let Some(hooks) = self.settings.groups.get(group) else { return &[] };
-        match hook {
-            HookKind::Activate => &hooks.activate,
-            HookKind::Deactivate => &hooks.deactivate,
-            HookKind::Fence => &hooks.fence,
-            HookKind::Check => &hooks.check,
-            HookKind::Follow => &hooks.follow,
-            HookKind::Synchronous | HookKind::Asynchronous => &hooks.synchronous,
-            HookKind::State => &hooks.state,
-            HookKind::Mark => &hooks.mark,
-        }
+    pub(super) fn program(&self, group: &GroupName, hook: HookKind) -> Vec<String> {
+        self.settings().groups.get(group).map(|it| it.program(hook).to_vec()).unwrap_or_default()
+    }
+
+    pub(super) fn has(&self, group: &GroupName, hook: HookKind) -> bool {
+        !self.program(group, hook).is_empty()
     }
 
     fn cgroup(&self, group: &GroupName, hook: HookKind) -> Option<HookCgroup> {
         // A database's server outlives the hook that started it, and changes its role. A later hook
         // that fails must not kill it.
-        if self.settings.databases.contains_key(group) {
+        if self.settings().databases.contains_key(group) {
             return None;
         }
         let made = self.cgroups.as_ref()?.of_hook(group, hook);

@@ -192,7 +192,9 @@ impl Cutter<'_> {
         };
         let data = self.settings.databases.values().filter_map(|it| match it.engine.as_ref()? {
             EngineSettings::Postgresql(postgresql) => std::fs::metadata(&postgresql.data_dir).ok(),
-            EngineSettings::Mysql(_) | EngineSettings::Patroni(_) => None,
+            EngineSettings::Mysql(_) | EngineSettings::Patroni(_) | EngineSettings::Files(_) => {
+                None
+            }
         });
         let servers =
             ["postgres", "mysql"].into_iter().filter_map(user_id).chain(data.map(|it| it.uid()));

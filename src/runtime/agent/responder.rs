@@ -15,6 +15,7 @@ use biplane_model::{DatabaseRole, GroupName, HolderName, PlaneName, whole_ms};
 
 use super::database::{Databases, answer_peer};
 use super::disk::DiskWatch;
+use super::group::{Group, Groups};
 use super::hooks::HookRunner;
 use super::unheld::UnholdableGroups;
 use super::watchdog::AgentWatchdog;
@@ -22,6 +23,15 @@ use super::{guard, locked};
 use crate::clock::Clock;
 use crate::holder_client::{LastRequestError, OccupiedGroups};
 use crate::packet_filter as kernel_gate;
+
+/// What an agent runs. A reload can add to it.
+#[derive(Clone, Debug, Default)]
+pub(super) struct Held {
+    pub(super) groups: Groups,
+    pub(super) databases: Databases,
+    /// The key of an agent that has a database.
+    pub(super) key: Option<Arc<PeerKey>>,
+}
 
 /// The source of an agent's responses. Each response uses a fresh clock reading.
 #[derive(Debug)]
@@ -31,10 +41,8 @@ pub(super) struct AgentResponder {
     pub(super) plane: PlaneName,
     pub(super) hooks: Arc<HookRunner>,
     pub(super) data_dir: PathBuf,
-    pub(super) databases: Databases,
+    pub(super) held: Arc<Mutex<Held>>,
     pub(super) disk: DiskWatch,
-    /// The key of an agent that has a database.
-    pub(super) key: Option<Arc<PeerKey>>,
     pub(super) occupied: OccupiedGroups,
     pub(super) watchdog: Arc<AgentWatchdog>,
     pub(super) gate: Option<KernelGate>,
@@ -44,6 +52,15 @@ pub(super) struct AgentResponder {
 }
 
 impl AgentResponder {
+    fn group(&self, name: &GroupName) -> Option<Arc<Group>> {
+        locked(&self.held).groups.get(name).cloned()
+    }
+
+    /// Returns why the group's processes could not be started here.
+    fn missing(&self, group: &GroupName) -> Option<String> {
+        self.hooks.missing(group).or_else(|| self.group(group)?.problem())
+    }
+
     /// Returns why the agent cannot hold the group's lease, if it cannot.
     fn obstacle(&self, group: &GroupName) -> Option<String> {
         self.unheld.why(group).or_else(|| locked(&self.occupied).get(group).cloned())
@@ -82,14 +99,17 @@ impl AgentStatusSource for AgentResponder {
         };
         // Report a missing hook program while this agent is on standby. Otherwise it would be
         // noticed only during a switchover, after the other plane has stopped the service.
-        let missing = self.hooks.missing(group).filter(|_| !acts);
+        let missing = self.missing(group).filter(|_| !acts);
         let why = match ready {
             Ok(()) => {
                 missing.or_else(|| locked(&self.occupied).get(group).cloned().filter(|_| !acts))
             }
-            Err(why) => self.obstacle(group).or(missing).or_else(|| Some(why.to_owned())),
+            Err(why) => self.obstacle(group).or(missing).or_else(|| {
+                let error = self.group(group).and_then(|it| it.error()).filter(|_| acts);
+                Some(error.map_or_else(|| why.to_owned(), |error| format!("{why}: {error}")))
+            }),
         };
-        let why = why.or_else(|| self.databases.get(group)?.why_unwritable());
+        let why = why.or_else(|| self.group(group)?.database.as_ref()?.why_unwritable());
         let group = group.clone();
         let plane = self.plane.clone();
         Some(Ready { group, plane, ready: why.is_none(), why })
@@ -101,11 +121,11 @@ impl AgentStatusSource for AgentResponder {
     }
 
     fn status(&self) -> AgentStatus {
-        let guard = (!self.databases.is_empty()).then(|| guard::runs(&self.data_dir));
+        let guard = (!locked(&self.held).databases.is_empty()).then(|| guard::runs(&self.data_dir));
         let machine = locked(&self.machine);
         let group = |(group, phase)| GroupStatus {
             may: self.permission(&machine, group, phase),
-            problem: self.obstacle(group).or_else(|| self.hooks.missing(group)),
+            problem: self.obstacle(group).or_else(|| self.missing(group)),
             check: machine.is_well(group).map(|well| if well { "well" } else { "failing" }),
             watched: machine.is_watched(group),
             kernel_gate: self
@@ -148,6 +168,7 @@ impl AgentStatusSource for AgentResponder {
     }
 
     fn peer(&self, request: &Signed) -> Option<Signed> {
-        answer_peer(&self.machine, &self.databases, self.key.as_ref()?, request)
+        let Held { databases, key, .. } = locked(&self.held).clone();
+        answer_peer(&self.machine, &databases, key.as_ref()?, request)
     }
 }

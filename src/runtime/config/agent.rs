@@ -1,6 +1,8 @@
 //! Parses `agent.toml`, the configuration of an agent that runs beside a service on a plane's host.
 
+mod application;
 mod databases;
+mod files;
 mod mysql;
 mod patroni;
 mod postgresql;
@@ -14,16 +16,61 @@ use biplane_config::cluster::{named_sections, socket};
 use biplane_config::reader::{Reader, Section, path};
 use biplane_config::{AGENT_PORT, Faults, limits};
 use biplane_io::packet_filter::GateSettings;
-use biplane_kernel::lease::CheckRule;
+use biplane_kernel::lease::{CheckRule, HookKind};
 use biplane_model::{Address, GroupName, HolderName, HostName, PlaneName, labelled};
 use biplane_net::secret_hosts::SecretHosts;
 
+pub(crate) use self::application::ApplicationSettings;
 pub use self::databases::AgentDatabase;
+pub(crate) use self::databases::{StoreEngine, StoreSettings};
 use super::files::{LogSettings, read_controllers, read_log};
 use super::hosts::read_secret_hosts;
 use super::packet_filter::{read_kernel_gate, read_nft};
 
-/// The settings in `agent.toml`.
+/// The rule for units, unless the file has its own. It outlasts the start of an application that was restarted.
+const UNITS_CHECK: CheckRule = CheckRule { every: Duration::from_secs(5), stops: false, fall: 4 };
+
+/// All settings in `agent.toml`.
+#[derive(Clone, Debug, PartialEq, Eq)]
+#[non_exhaustive]
+pub struct AgentFile {
+    pub settings: AgentSettings,
+    /// The groups whose processes a planned move stops ahead of the fence.
+    pub(crate) applications: BTreeMap<GroupName, ApplicationSettings>,
+    /// The stores of each group that has more than one built-in database server, the first one first.
+    pub(crate) stores: BTreeMap<GroupName, Vec<StoreSettings>>,
+}
+
+impl From<AgentSettings> for AgentFile {
+    fn from(settings: AgentSettings) -> Self {
+        Self { settings, applications: BTreeMap::new(), stores: BTreeMap::new() }
+    }
+}
+
+impl AgentFile {
+    /// Returns whether this file differs from `old` only by further groups.
+    pub(crate) fn only_adds_to(&self, old: &Self) -> bool {
+        let mut rest = self.clone();
+        let is_old = |group: &GroupName| old.settings.groups.contains_key(group);
+        rest.settings.groups.retain(|group, _| is_old(group));
+        rest.settings.databases.retain(|group, _| is_old(group));
+        rest.applications.retain(|group, _| is_old(group));
+        rest.stores.retain(|group, _| is_old(group));
+        // The first database brings a listener.
+        rest.settings.listen.take_if(|_| old.settings.listen.is_none());
+        rest == *old
+    }
+
+    /// Returns the units of each group that has any.
+    pub fn units(&self) -> impl Iterator<Item = (&GroupName, &[String])> {
+        self.applications
+            .iter()
+            .map(|(group, it)| (group, it.units.as_slice()))
+            .filter(|(_, it)| !it.is_empty())
+    }
+}
+
+/// The settings in `agent.toml`, apart from `units` and further stores.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct AgentSettings {
     /// The agent's name, unique among the agents and gateways of the cluster.
@@ -113,54 +160,93 @@ pub struct Hooks {
     pub mark: Vec<String>,
 }
 
-/// Parses `agent.toml`. `file` names it in errors, and relative paths are resolved against its
-/// directory.
+impl Hooks {
+    /// Returns a hook's program and arguments, or nothing if it is not configured.
+    pub(crate) fn program(&self, hook: HookKind) -> &[String] {
+        match hook {
+            HookKind::Activate | HookKind::Start => &self.activate,
+            HookKind::Deactivate | HookKind::Stop => &self.deactivate,
+            HookKind::Fence => &self.fence,
+            HookKind::Check => &self.check,
+            HookKind::Follow => &self.follow,
+            HookKind::Synchronous | HookKind::Asynchronous => &self.synchronous,
+            HookKind::State => &self.state,
+            HookKind::Mark => &self.mark,
+        }
+    }
+}
+
+/// Like [`parse_agent_file`], for a file without `units`, files, or several stores in one group.
 pub fn parse_agent(file: &Path, text: &str) -> Result<AgentSettings, Faults> {
     Reader::read(&file.display().to_string(), text, |top| {
-        let name = top.parsed("name", "a name for this agent", HolderName::new);
-        let host = top.parsed_or_none("host", "the name of this host", HostName::new);
-        let plane = top.parsed("plane", "the plane of this host", PlaneName::new);
-        let controllers = read_controllers(top);
-        let ca = path(file, top, "ca", "the path of ca.crt");
-        let token = path(file, top, "token", "the path of a file that holds a token");
-        let data_dir = path(file, top, "data_dir", "the path of a directory");
-        let listen = top.parsed_or_none("listen", "ADDRESS:PORT", socket);
-        let asked = top.has("socket").then(|| path(file, top, "socket", "the path of a socket"));
-        let first_fence = top.time("first_fence", &limits::FIRST_FENCE);
-        let kill_hooks_by =
-            top.choice("kill_hooks_by", &KillHooksBy::ALL.map(|by| (by.as_str(), by)));
-        let watchdog = read_watchdog(file, top);
-        let mut groups = read_groups(top);
-        let databases = databases::read(file, top, &mut groups);
-        let usual = SocketAddr::from((Ipv4Addr::UNSPECIFIED, AGENT_PORT));
-        let listen = listen.or_else(|| (!databases.is_empty()).then_some(usual));
-        let kernel_gate = read_kernel_gate(top, Some(plane.as_ref()));
-        check_pass_groups(top, kernel_gate.as_ref(), &groups);
-        let isolation = top.section("isolation").map(|section| read_isolation(&section));
-        let secret_hosts = read_secret_hosts(top);
-        let log = read_log(top);
-        let own = || name.as_ref().and_then(|name| HostName::new(name.as_str()).ok());
-        Some(AgentSettings {
-            host: host.or_else(own)?,
-            name: name?,
-            plane: plane?,
-            controllers,
-            ca: ca?,
-            token: token?,
-            data_dir: data_dir?,
-            listen,
-            socket: asked.flatten(),
-            first_fence,
-            kill_hooks_by,
-            watchdog,
-            kernel_gate,
-            isolation,
-            groups,
-            databases,
-            secret_hosts,
-            log,
-        })
+        let read = read_file(file, top)?;
+        // An agent that ran without them would move a database without its application.
+        if !read.stores.is_empty() || read.units().next().is_some() {
+            let what = "`AgentSettings` cannot hold `units` or further stores".to_owned();
+            top.fault(&top.place, "", what, "read this file with `parse_agent_file`");
+        }
+        Some(read.settings)
     })
+}
+
+/// Parses `agent.toml`. `file` names it in errors, and relative paths are resolved against its
+/// directory.
+pub fn parse_agent_file(file: &Path, text: &str) -> Result<AgentFile, Faults> {
+    Reader::read(&file.display().to_string(), text, |top| read_file(file, top))
+}
+
+fn read_file(file: &Path, top: &Section<'_>) -> Option<AgentFile> {
+    let name = top.parsed("name", "a name for this agent", HolderName::new);
+    let host = top.parsed_or_none("host", "the name of this host", HostName::new);
+    let plane = top.parsed("plane", "the plane of this host", PlaneName::new);
+    let controllers = read_controllers(top);
+    let ca = path(file, top, "ca", "the path of ca.crt");
+    let token = path(file, top, "token", "the path of a file that holds a token");
+    let data_dir = path(file, top, "data_dir", "the path of a directory");
+    let listen = top.parsed_or_none("listen", "ADDRESS:PORT", socket);
+    let asked = top.has("socket").then(|| path(file, top, "socket", "the path of a socket"));
+    let first_fence = top.time("first_fence", &limits::FIRST_FENCE);
+    let kill_hooks_by = top.choice("kill_hooks_by", &KillHooksBy::ALL.map(|by| (by.as_str(), by)));
+    let watchdog = read_watchdog(file, top);
+    let (mut groups, mut applications) = read_groups(top);
+    let (databases, stores) = databases::read(file, top, &mut groups, data_dir.as_deref());
+    // With only a `fence`, a stop has nothing to wait for. Hooks that have a `state` run a database.
+    applications.retain(|group, it: &mut ApplicationSettings| {
+        let has_stop = |hooks: &Hooks| {
+            hooks.state.is_empty()
+                && (!hooks.deactivate.is_empty() || databases.contains_key(group))
+        };
+        !it.units.is_empty() || groups.get(group).is_some_and(has_stop)
+    });
+    let usual = SocketAddr::from((Ipv4Addr::UNSPECIFIED, AGENT_PORT));
+    let listen = listen.or_else(|| (!databases.is_empty()).then_some(usual));
+    let kernel_gate = read_kernel_gate(top, Some(plane.as_ref()));
+    check_pass_groups(top, kernel_gate.as_ref(), &groups);
+    let isolation = top.section("isolation").map(|section| read_isolation(&section));
+    let secret_hosts = read_secret_hosts(top);
+    let log = read_log(top);
+    let own = || name.as_ref().and_then(|name| HostName::new(name.as_str()).ok());
+    let settings = AgentSettings {
+        host: host.or_else(own)?,
+        name: name?,
+        plane: plane?,
+        controllers,
+        ca: ca?,
+        token: token?,
+        data_dir: data_dir?,
+        listen,
+        socket: asked.flatten(),
+        first_fence,
+        kill_hooks_by,
+        watchdog,
+        kernel_gate,
+        isolation,
+        groups,
+        databases,
+        secret_hosts,
+        log,
+    };
+    Some(AgentFile { settings, applications, stores })
 }
 
 fn read_isolation(section: &Section<'_>) -> IsolationSettings {
@@ -204,11 +290,20 @@ fn read_watchdog(file: &Path, top: &Section<'_>) -> Option<(PathBuf, Duration)> 
 /// Reads the `check` hook, its interval and its action on failure.
 fn read_check(section: &Section<'_>) -> (Vec<String>, Option<CheckRule>) {
     let check = program(section, "check", false);
-    let every = section.time("check_interval", &limits::AGENT_CHECK_INTERVAL);
+    let has_units = section.has("units");
+    let usual = has_units.then_some(UNITS_CHECK.every).or(limits::AGENT_CHECK_INTERVAL.default);
+    let every = section.time(
+        "check_interval",
+        &limits::TimeLimit { default: usual, ..limits::AGENT_CHECK_INTERVAL },
+    );
     let stops = section.choice("on_check_failure", &[("tell", false), ("stop", true)]);
-    let fall = section.number("check_failures", &limits::CHECK_FAILURES);
+    let usual = has_units.then_some(UNITS_CHECK.fall.into()).or(limits::CHECK_FAILURES.default);
+    let fall = section.number(
+        "check_failures",
+        &limits::NumberLimit { default: usual, ..limits::CHECK_FAILURES },
+    );
     let fall = fall.and_then(|count| u32::try_from(count).ok()).unwrap_or(1);
-    if check.is_empty() {
+    if check.is_empty() && !has_units {
         let keys = ["check_interval", "check_failures", "on_check_failure"];
         for key in keys.into_iter().filter(|key| section.has(key)) {
             let what = "has no effect without `check`".to_owned();
@@ -224,32 +319,50 @@ fn read_check(section: &Section<'_>) -> (Vec<String>, Option<CheckRule>) {
     (check, Some(CheckRule { every, stops, fall }))
 }
 
-fn read_groups(top: &Section<'_>) -> BTreeMap<GroupName, Hooks> {
-    let mut groups = BTreeMap::new();
+fn read_groups(
+    top: &Section<'_>,
+) -> (BTreeMap<GroupName, Hooks>, BTreeMap<GroupName, ApplicationSettings>) {
+    let (mut groups, mut applications) = (BTreeMap::new(), BTreeMap::new());
     for (name, section) in named_sections(top, "groups", GroupName::new) {
         let (check, check_rule) = read_check(&section);
-        let hooks = Hooks {
-            activate: program(&section, "activate", true),
-            deactivate: program(&section, "deactivate", false),
-            fence: program(&section, "fence", true),
-            check,
-            check_rule,
-            state: program(&section, "state", false),
-            follow: program(&section, "follow", false),
-            synchronous: program(&section, "synchronous", false),
-            mark: program(&section, "mark", false),
-        };
+        let hooks = Hooks { check, check_rule, ..read_hooks(&section, !section.has("units")) };
         check_database_hooks(&section, &hooks);
+        for key in ["activate", "deactivate", "fence", "state"]
+            .into_iter()
+            .filter(|it| section.has("units") && section.has(it))
+        {
+            let write = "remove it; a database with hooks goes into [databases.NAME], with engine = \"hooks\"";
+            section.fault(
+                &section.place_of(key),
+                key,
+                "has no effect with `units`".to_owned(),
+                write,
+            );
+        }
+        applications.insert(name.value.clone(), application::read(&section));
         section.finish();
         groups.insert(name.value, hooks);
     }
     if !top.has("groups") && !top.has("databases") && !top.has("isolation") {
         let what = "is missing: the agent has no group to run".to_owned();
-        let write =
-            "write [groups.NAME] with activate and fence, or [databases.NAME], or [isolation]";
+        let write = "write [groups.NAME] with units, or with activate and fence, or [databases.NAME], or [isolation]";
         top.fault(&top.place, "groups", what, write);
     }
-    groups
+    (groups, applications)
+}
+
+/// Reads all hooks but `check`. `is_needed` says whether nothing else starts and stops the service.
+fn read_hooks(section: &Section<'_>, is_needed: bool) -> Hooks {
+    Hooks {
+        activate: program(section, "activate", is_needed),
+        deactivate: program(section, "deactivate", false),
+        fence: program(section, "fence", is_needed),
+        state: program(section, "state", false),
+        follow: program(section, "follow", false),
+        synchronous: program(section, "synchronous", false),
+        mark: program(section, "mark", false),
+        ..Hooks::default()
+    }
 }
 
 /// Requires `state` and `follow` of a group that has any of a database's hooks.

@@ -21,7 +21,11 @@ mod secondaries;
 mod tests;
 
 pub(crate) use acme::AcmeSettings;
-pub use agent::{AgentDatabase, AgentSettings, Hooks, IsolationSettings, KillHooksBy, parse_agent};
+pub use agent::{
+    AgentDatabase, AgentFile, AgentSettings, Hooks, IsolationSettings, KillHooksBy, parse_agent,
+    parse_agent_file,
+};
+pub(crate) use agent::{ApplicationSettings, StoreEngine, StoreSettings};
 pub use client::{ClientSettings, Credential, parse_client};
 pub use driver::{DriverSettings, parse_driver};
 pub use files::{

@@ -59,6 +59,14 @@ fn unexplained(view: Option<&View>, effect: &Effect) -> Option<String> {
                 waking.is_some_and(|it| it.plane.as_str() == order.to && it.hook.is_none());
             (!wanted).then(|| format!("no waking of {} waits for its hook", order.to))
         }
+        Effect::Hook(order) if order.hook == Hook::Journey => {
+            let is_running = view
+                .ledger
+                .drills()
+                .running()
+                .any(|it| Some(it.id) == order.drill && it.journey.is_some());
+            (!is_running).then(|| "a journey is made for which there is no drill".to_owned())
+        }
         Effect::Hook(order) => {
             let Some(id) = order.switchover else { return unasked_lag(view, &order.group) };
             let known = view.ledger.switchovers().get(&id);
@@ -70,7 +78,7 @@ fn unexplained(view: Option<&View>, effect: &Effect) -> Option<String> {
                 Hook::Replication => s.state == State::Fencing,
                 Hook::After => s.state == State::Done && s.handover.owes_after,
                 Hook::Undo => s.state.ended() && s.handover.owes_undo,
-                Hook::Wake => false,
+                Hook::Wake | Hook::Journey => false,
             });
             (!wanted).then(|| format!("{id} is not where its hook `{}` is run", order.hook))
         }

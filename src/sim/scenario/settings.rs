@@ -40,6 +40,7 @@ pub(super) fn cluster(shape: &mut Shape, words: &[&str]) -> Result<(), String> {
         ["groups", "12"] => (shape.two_groups, shape.many_groups) = (true, true),
         ["follower"] => (shape.two_groups, shape.follower) = (true, true),
         ["ways_in"] => shape.ways_in = true,
+        ["journey"] => (shape.hooks, shape.journey) = (true, true),
         ["all_gateways"] => (shape.ways_in, shape.all_gateways) = (true, true),
         ["observers", count @ ("0" | "1" | "2")] => shape.observers = number(count)?,
         ["receivers", count @ ("1" | "2")] => shape.receivers = number(count)?,
@@ -76,7 +77,7 @@ pub(super) fn cluster(shape: &mut Shape, words: &[&str]) -> Result<(), String> {
         _ => {
             return Err(format!(
                 "`cluster {}` is not a setting: write mode auto|ask|observe, both_down keep|refuse, dwell TIME, failback TIME, split PERCENT, max_errors PERCENT, when_slow ask|auto, rule …, \
-                 interval TIME, election TIME, groups 1|2|12, follower, ways_in, all_gateways, observers 0|1|2, receivers 1|2, exclusive TIME, database …, on_loss stop|keep, devices, gateways hold leases, hooks on|off, wake within TIME, two_persons, license TIME, abort TIME, shared log, drills, freezes TIME, \
+                 interval TIME, election TIME, groups 1|2|12, follower, ways_in, all_gateways, journey, observers 0|1|2, receivers 1|2, exclusive TIME, database …, on_loss stop|keep, devices, gateways hold leases, hooks on|off, wake within TIME, two_persons, license TIME, abort TIME, shared log, drills, freezes TIME, \
                  references, twins, fall N rise N, budget N in TIME or flap_limit N in TIME",
                 words.join(" ")
             ));
@@ -311,6 +312,7 @@ fn write_shape(shape: &Shape, usual: &Shape) -> Vec<String> {
     }
     lines.extend(shape.follower.then(|| "cluster follower".to_owned()));
     lines.extend(shape.ways_in.then(|| "cluster ways_in".to_owned()));
+    lines.extend(shape.journey.then(|| "cluster journey".to_owned()));
     lines.extend(shape.all_gateways.then(|| "cluster all_gateways".to_owned()));
     lines.extend(shape.rule.as_ref().map(write_rule));
     if shape.observers != usual.observers {

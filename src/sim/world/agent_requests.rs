@@ -63,12 +63,18 @@ impl Holders {
                 self.renews(env, which, &renewals);
                 Asked::Renew(renewals.into())
             }
-            AgentOutput::Started(acts) => {
-                Asked::Started { holder, acts, unwell: Default::default() }
-            }
-            AgentOutput::Unwell(unwell) => {
-                Asked::Started { holder, acts: Default::default(), unwell }
-            }
+            AgentOutput::Started(acts) => Asked::Started {
+                holder,
+                acts,
+                unwell: Default::default(),
+                processes: Default::default(),
+            },
+            AgentOutput::Unwell(unwell) => Asked::Started {
+                holder,
+                acts: Default::default(),
+                unwell,
+                processes: Default::default(),
+            },
             AgentOutput::Return(fences) => {
                 let ran = &self.hosts[which].ran;
                 let after = ran.iter().copied().filter(|run| *run != holder.run).collect();
@@ -78,7 +84,9 @@ impl Holders {
                 let (fences, after) = Default::default();
                 Asked::Return { holder, fences, after, resigns }
             }
-            AgentOutput::Report { group, report } => Asked::Database { holder, group, report },
+            AgentOutput::Report { group, report, stores } => {
+                Asked::Database { holder, group, report, stores }
+            }
             _ => return,
         };
         let after = 100 + env.streams.workload.small(2 * MS);
@@ -186,7 +194,7 @@ impl Holders {
             }
             (AgentOutput::Return(fences), _) => AgentInput::Returned(fences),
             (AgentOutput::Resign(groups), _) => AgentInput::Resigned(groups),
-            (AgentOutput::Report { group, report }, _) if refused.is_empty() => {
+            (AgentOutput::Report { group, report, .. }, _) if refused.is_empty() => {
                 AgentInput::Reported { group, report }
             }
             _ => return true,

@@ -1,9 +1,13 @@
 //! Pure functions that render databases and their losses for an 80-column terminal.
 
+use std::collections::BTreeMap;
+
 use biplane_kernel::controller::{DatabaseSummary, GroupStatus, HandoverRecord, ServerSummary};
 use biplane_kernel::lease::OrderKind;
-use biplane_kernel::switchover::DataLoss;
-use biplane_model::{Concern, ConcernKind, DatabaseRole, EngineKind, MaxLoss, PlaneName};
+use biplane_kernel::switchover::{DataLoss, StoreLoss};
+use biplane_model::{
+    Concern, ConcernKind, DatabaseRole, EngineKind, MaxLoss, PlaneName, ServiceName,
+};
 
 use crate::output::render::{millis, printable, wrapped};
 
@@ -24,10 +28,36 @@ pub(super) fn item(text: &str) -> String {
 
 /// Renders a database: the role of each server, the lag, and what a failover would lose.
 pub(super) fn summary(database: &DatabaseSummary) -> String {
-    let DatabaseSummary { name, engine, max_loss, servers, .. } = database;
-    let head = format!("database {name} ({}), max_loss {max_loss}", engine.as_str());
-    let mut text = wrapped(&head, "    ");
-    text.extend(servers.iter().map(|(plane, it)| item(&server(database, plane, it))));
+    let DatabaseSummary { name, engine, max_loss, servers, lag_ms, stores, .. } = database;
+    let mut text = String::new();
+    let mut add =
+        |name: &ServiceName, engine: EngineKind, max_loss, servers: &BTreeMap<_, _>, lag_ms| {
+            let kind = if engine == EngineKind::Files { "store" } else { "database" };
+            text += &wrapped(
+                &format!("{kind} {name} ({}), max_loss {max_loss}", engine.as_str()),
+                "    ",
+            );
+            text.extend(servers.iter().map(|(plane, it)| item(&server(engine, lag_ms, plane, it))));
+        };
+    if stores.is_empty() {
+        add(name, *engine, *max_loss, servers, *lag_ms);
+    }
+    stores.iter().for_each(|it| add(&it.name, it.engine, it.max_loss, &it.servers, it.lag_ms));
+    if !stores.is_empty() {
+        text += "all stores\n";
+        // The error of a step is in the joint state alone.
+        let is_shown = |plane, note| {
+            stores.iter().any(|it| {
+                it.servers
+                    .get(plane)
+                    .is_some_and(|it| it.note.as_ref().is_some_and(|own| str::ends_with(note, own)))
+            })
+        };
+        let notes = servers.iter().filter_map(|(plane, it)| {
+            Some((plane, it.note.as_deref().filter(|note| !is_shown(plane, note))?))
+        });
+        text.extend(notes.map(|(plane, note)| item(&format!("{plane}: {note}"))));
+    }
     for (plane, concern) in concerns(database) {
         // The lack of a guarantee names a loss.
         let label = match concern.kind {
@@ -43,6 +73,7 @@ pub(super) fn summary(database: &DatabaseSummary) -> String {
             &item(&format!("{} has ordered a {} of the standby", order.by, order.kind.as_str()));
     }
     text + &item(&match database.guarantee {
+        Some(_) if stores.len() > 1 => "a failover loses at most the max_loss of each".to_owned(),
         Some(MaxLoss::None) => "a failover loses no acknowledged write".to_owned(),
         Some(limit) => format!("a failover loses at most the writes of the last {limit}"),
         None => format!("NO GUARANTEE: {}", database.no_guarantee.as_deref().unwrap_or_default()),
@@ -63,16 +94,26 @@ pub(crate) fn warnings(group: &GroupStatus) -> Vec<String> {
     of_database.collect()
 }
 
-fn server(database: &DatabaseSummary, plane: &PlaneName, server: &ServerSummary) -> String {
+fn server(
+    engine: EngineKind,
+    lag_ms: Option<u64>,
+    plane: &PlaneName,
+    server: &ServerSummary,
+) -> String {
     // The fence of any other engine leaves its server running.
-    let may_run = server.role == DatabaseRole::Stopped && database.engine != EngineKind::Postgresql;
+    let may_run = server.role == DatabaseRole::Stopped
+        && !matches!(engine, EngineKind::Postgresql | EngineKind::Files);
     let mut words =
         vec![if may_run { "accepts no writes".to_owned() } else { server.role.to_string() }];
     match server.role {
         DatabaseRole::Primary if server.synchronous => words.push("synchronous".to_owned()),
+        DatabaseRole::Forked if engine == EngineKind::Files => {
+            words.push("with files that the primary may lack".to_owned())
+        }
         DatabaseRole::Standby => {
-            words.push(if server.streaming { "streaming" } else { "not streaming" }.to_owned());
-            let lag = database.lag_ms.map(|lag| format!("{} behind", millis(lag)));
+            let verb = if engine == EngineKind::Files { "getting copies" } else { "streaming" };
+            words.push(format!("{}{verb}", if server.streaming { "" } else { "not " }));
+            let lag = lag_ms.map(|lag| format!("{} behind", millis(lag)));
             words.push(lag.unwrap_or_else(|| "lag unknown".to_owned()));
         }
         DatabaseRole::Forked => words.extend(server.fork.as_ref().map(|fork| {
@@ -92,6 +133,12 @@ pub(crate) fn loss(data: &DataLoss) -> String {
         Some(bound) => format!("at most the writes of the last {bound}"),
         None => "an amount without a known bound".to_owned(),
     };
+    if !data.stores.is_empty() {
+        let is_whole = data.is_within(MaxLoss::None)
+            && data.stores.values().all(|it| it.lost.unwrap_or(0) == 0);
+        let each = data.stores.iter().map(|(name, it)| format!("of {name}, {}", store_loss(it)));
+        return if is_whole { before } else { Vec::from_iter(each).join("; ") };
+    }
     let saved = data.saved.as_ref().map(|path| format!(", saved on its host in {path}"));
     match data.transactions {
         None => before,
@@ -102,6 +149,24 @@ pub(crate) fn loss(data: &DataLoss) -> String {
             saved.unwrap_or_default()
         ),
     }
+}
+
+fn store_loss(store: &StoreLoss) -> String {
+    let bounded = DataLoss { bound: store.bound, ..DataLoss::default() };
+    if store.engine != EngineKind::Files {
+        return loss(&DataLoss { transactions: store.lost, saved: store.saved.clone(), ..bounded });
+    }
+    let exact = match (store.lost, &store.saved) {
+        (None, _) => String::new(),
+        (Some(0), _) => "; the old plane had no file that the new one lacks".to_owned(),
+        (Some(files), saved) => {
+            let place = saved.as_ref().map(|it| format!(" in {it}")).unwrap_or_default();
+            format!(
+                "; {files} file(s) that only the old plane had are set aside on its host{place}"
+            )
+        }
+    };
+    loss(&bounded) + &exact
 }
 
 /// Formats the loss that an operator accepted, with that operator if the record has one.

@@ -1,7 +1,7 @@
 //! Renders the records of switchovers.
 
 use biplane_kernel::controller::{HookRecord, StepRecord, SwitchoverRecord};
-use biplane_kernel::switchover::{Kind, Step, lag_in_words};
+use biplane_kernel::switchover::{Kind, State, Step, lag_in_words};
 use biplane_model::{Reason, ReasonKind, WallTime};
 
 use super::{comparison, database, guards, lag_words, leases, line, push, readiness, section};
@@ -37,7 +37,8 @@ pub(crate) fn switchover_summary(record: &SwitchoverRecord) -> String {
     let SwitchoverRecord { id, group, from, to, kind, base, .. } = record;
     let state = record.result();
     push(&mut text, &format!("switchover {id}: {group} from {from} to {to}, {kind}: {state}"));
-    let epoch = record.epoch.map_or_else(|| "not yet".to_owned(), |epoch| epoch.to_string());
+    let unchanged = if record.state == State::Undone { "unchanged" } else { "not yet" };
+    let epoch = record.epoch.map_or_else(|| unchanged.to_owned(), |epoch| epoch.to_string());
     push(&mut text, &format!("epoch {base} → {epoch}, by {}", printable(&record.by)));
     if let [first, .., last] = &record.steps[..] {
         let took = duration(last.at.since(first.at));

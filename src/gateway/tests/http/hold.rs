@@ -59,7 +59,7 @@ async fn hold_refuses_at_its_limit_and_releases_a_few_at_a_time_in_order() {
         (&mut waiting[released.len()]).now_or_never().is_some(),
         "one that ends lets the next go on"
     );
-    // Requests that never end, such as long polls, keep nobody waiting for good.
+    // The release goes on although the released requests, such as long polls, do not end.
     assert!(in_time(&mut waiting[released.len() + 3]).await.is_some());
 }
 

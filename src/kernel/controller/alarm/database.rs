@@ -1,7 +1,7 @@
 //! The conditions for alarms about databases: a fork, a server whose state cannot be read, an
 //! agent's concern, and the lack of a guarantee for a failover.
 
-use biplane_model::{ConcernKind, DatabaseRole, GroupName, Reason, WallTime, reasons};
+use biplane_model::{ConcernKind, DatabaseRole, EngineKind, GroupName, Reason, WallTime, reasons};
 
 use super::conditions::Conditions;
 use crate::controller::view::database::DatabaseView;
@@ -34,6 +34,16 @@ fn conditions_of(group: &GroupName, database: &DatabaseView<'_>, all: &mut Condi
     for plane in [primary, standby] {
         if let Some(text) = database.fork(plane) {
             add(format!("{FORK_OF}{name} on {plane}"), Some(plane), text);
+        }
+    }
+    for store in database.stores().into_iter().filter(|it| it.engine == EngineKind::Files) {
+        for plane in [primary, standby] {
+            let fork = store.servers.get(plane).and_then(|it| it.fork.as_ref());
+            if let Some(files) = fork.filter(|it| it.saved.is_some()).and_then(|it| it.transactions)
+            {
+                let text = reasons::store_files_wait(&store.name, plane, &files);
+                add(format!("{FORK_OF}{} on {plane}", store.name), Some(plane), text);
+            }
         }
     }
     // A group without a lease has the alarm `stuck`. Maintenance has an end, and an operator.

@@ -4,7 +4,7 @@
 use std::collections::BTreeMap;
 use std::time::Duration;
 
-use biplane_model::{DrillId, LedgerTime, Moment};
+use biplane_model::{DrillId, LedgerTime, Moment, reasons};
 use serde::{Deserialize, Serialize};
 
 use crate::controller::switchover::witnesses::RouteEvidence;
@@ -39,14 +39,24 @@ impl Stays {
         let Some((survey, now)) = witnesses.survey(cx).zip(now) else { return };
         for drill in drills.running().filter(|it| it.trouble.is_none() && it.cut_short.is_none()) {
             let against = if drill.state == State::Away && drill.to != drill.home {
-                let route = cx.ledger.routes().get(&drill.group).filter(|it| it.plane == drill.to);
-                route.and_then(|it| {
-                    let users = || witnesses.served.against_stay(cx, &drill.group);
+                let against = |group| {
+                    let route = cx.ledger.routes().get(group).filter(|it| it.plane == drill.to)?;
                     let users = || {
-                        users().filter(|_| cx.ledger.reported(&drill.group, &it.plane).down == 0)
+                        witnesses
+                            .served
+                            .against_stay(cx, group)
+                            .filter(|_| cx.ledger.reported(group, &route.plane).down == 0)
                     };
-                    survey.reason_to_end_drill(&drill.group, &it.plane, it.epoch).or_else(users)
-                })
+                    survey.reason_to_end_drill(group, &route.plane, route.epoch).or_else(users)
+                };
+                // The failure of the drilled group's own checks is a failover's business.
+                let of_follower = |group| {
+                    let health = cx.ledger.reported(group, &drill.to);
+                    let why = against(group).or_else(|| health.fails().then(|| health.reason()))?;
+                    Some(reasons::application_follower_failed(group, &why))
+                };
+                against(&drill.group)
+                    .or_else(|| cx.ledger.followers_of(&drill.group).find_map(of_follower))
             } else {
                 // A scheduled drill has started without this check, and gateways may have left.
                 let injects = drill.live_fault().filter(|_| drill.away.is_none());

@@ -21,6 +21,7 @@ use super::alarm::send::Notifying;
 use super::alarm::site::{Sites, clear_sites_last};
 use super::alarm::watch::AlarmSources;
 use super::drill::abort::DrillAborts;
+use super::drill::journey::Journeys;
 use super::drill::schedule::Schedules;
 use super::drill::site::SiteWatch;
 use super::drill::stay::Stays;
@@ -88,6 +89,8 @@ pub(crate) struct Leader {
     watching: DrillAborts,
     #[serde(default)]
     stays: Stays,
+    #[serde(default)]
+    journeys: Journeys,
     #[serde(default)]
     path_alarms: PathAlarms,
     #[serde(default)]
@@ -160,6 +163,7 @@ impl Leader {
         self.seats.release(cx, out, &soft.waits);
         self.hooks.wake_due(cx, &mut self.steps);
         self.wake_hooks.run_due(cx, out);
+        self.journeys.run_due(cx, out);
         self.lags.ask(cx, out);
         self.dns_behind.ask(cx, out);
         self.drive_switchovers(cx, out, soft);
@@ -314,6 +318,7 @@ impl Leader {
             && !self.wake_hooks.on_receipt(cx, out, &receipt)
             && !self.lags.on_receipt(&cx.ledger, out, &receipt)
             && !self.dns_behind.on_receipt(&cx.ledger, &receipt)
+            && !self.journeys.on_receipt(cx, out, &receipt)
             && !self.watching.on_receipt(&receipt)
         {
             self.verifying.on_receipt(cx, receipt);
@@ -367,7 +372,7 @@ impl Leader {
         }
         let step =
             self.verifying.next_due().min(self.fencing.next_due()).min(self.hooks.next_due());
-        let step = step.min(self.wake_hooks.next_due());
+        let step = step.min(self.wake_hooks.next_due()).min(self.journeys.next_due());
         let poll =
             self.lags.next_due().min(self.dns_behind.next_due()).min(self.devices.next_due());
         (tick, Timer::LedgerTick)
@@ -404,6 +409,7 @@ impl Leader {
         report("effects under way", self.verifying.effects(), limits::EFFECTS);
         report("hosts to be cut off", self.devices.size(), holders + limits::DEVICES_AT_ONCE);
         report("devices that are asked", self.devices.under_way(), limits::DEVICES_AT_ONCE);
+        report("journeys", self.journeys.size(), ledger_limits::DRILLS_AT_ONCE);
         report("drills that are watched", self.watching.size(), ledger_limits::DRILLS_AT_ONCE);
     }
 }

@@ -57,6 +57,12 @@ impl Leader {
                 self.seats.settled(&group);
                 self.devices.wake(cx);
                 self.steps.wake_group(&cx.ledger, &group);
+                let stops = |it: &&GroupName| {
+                    cx.ledger.last_switchover(it).is_some_and(|it| it.has_stopped_processes())
+                };
+                if let Some(leader) = cx.ledger.leader_of(&group).filter(stops) {
+                    self.steps.wake_group(&cx.ledger, leader);
+                }
             }
             Applied::Users(group) => {
                 if cx.ledger.trying(&group).is_some() {

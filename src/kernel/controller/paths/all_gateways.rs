@@ -14,7 +14,7 @@ use crate::ledger::{Plane, Withdrawal, WithdrawalCause};
 
 const REPAIR: &str = "check that the gateway at that address runs and has a certificate, and then its `[[listen]]` and the firewalls in front of it";
 
-/// A report that arrives so long after another one was also sent after it.
+/// Time after one report from which another is known to have been sent later.
 const HEARD_AFTER: Duration = Duration::from_secs(1);
 
 /// One address of `gateways`.

@@ -118,8 +118,9 @@ impl<'a> Survey<'a> {
         let upstreams =
             routes.flat_map(|(name, it)| it.servers(plane).map(move |at| (at.clone(), name)));
         let databases = self.config.groups.values().filter_map(|it| it.database.as_ref());
-        let databases =
-            databases.filter_map(|it| Some((it.endpoints.get(plane)?.endpoint(), &it.name)));
+        let databases = databases
+            .flat_map(|it| it.stores())
+            .filter_map(|(name, it)| Some((it.endpoints.get(plane)?.endpoint(), name)));
         // A later entry replaces an earlier one.
         let all = upstreams.chain(checked).chain(databases);
         Servers(
@@ -133,8 +134,13 @@ impl<'a> Survey<'a> {
             [Some(&it.member_address), it.api_address.as_ref(), it.dns_address.as_ref()]
         });
         let databases = self.config.groups.values().filter_map(|it| it.database.as_ref());
-        let agents = databases.filter_map(|it| it.agents.get(plane));
+        let agents = databases.clone().filter_map(|it| it.agents.get(plane));
         let mut all: Vec<_> = controllers.flatten().chain(agents).map(|it| it.endpoint()).collect();
+        // Only agents connect to the port for files.
+        let files = databases
+            .flat_map(|it| it.stores())
+            .filter(|(_, it)| it.engine == biplane_model::EngineKind::Files);
+        all.extend(files.filter_map(|(_, it)| Some(it.endpoints.get(plane)?.endpoint())));
         // A program that uses a group's DNS name follows the failover.
         for (group, settings) in &self.config.groups {
             let hosts = self.wiring.group(group).and_then(|it| it.addresses.get(plane));
@@ -172,7 +178,9 @@ impl<'a> Survey<'a> {
             .chain(routes)
             .chain(config.references.values().flatten());
         let databases = config.groups.values().filter_map(|it| it.database.as_ref());
-        let databases = databases.filter_map(|it| Some(it.endpoints.get(plane)?.endpoint()));
+        let databases = databases
+            .flat_map(|it| it.stores())
+            .filter_map(|(_, it)| Some(it.endpoints.get(plane)?.endpoint()));
         let receivers = config.notify.values().filter_map(|it| match &it.kind {
             NotifyKind::Webhook { url } => Url::parse(url).ok(),
             NotifyKind::Program {} => None,

@@ -527,7 +527,16 @@ impl<'a> Inspector<'a> {
             }
         };
         let passed = [Finding::ok(Database, roles), Finding::ok(Database, limit)];
-        passed.into_iter().chain(concerns).collect()
+        let others = database.settings.others.iter().map(|(name, it)| {
+            Finding::ok(
+                Database,
+                format!(
+                    "of {name}, a failover loses at most the writes of the last {}",
+                    it.max_loss
+                ),
+            )
+        });
+        passed.into_iter().chain(others).chain(concerns).collect()
     }
 
     /// Returns a finding if a gateway or driver would not learn of a new route or not follow it.

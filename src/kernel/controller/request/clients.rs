@@ -387,14 +387,14 @@ fn direct_command(request: RequestKey, by: String, action: &Action) -> Option<Co
         Action::Register { holder, host, planes, groups, after, gateway } => {
             Command::Register { request, holder, host, planes, groups, after, gateway }
         }
-        Action::Started { holder, acts, unwell } => {
-            Command::Started { request, holder, acts, unwell }
+        Action::Started { holder, acts, unwell, processes } => {
+            Command::Started { request, holder, acts, unwell, processes }
         }
         Action::Return { holder, fences, after, resigns } => {
             Command::Return { request, holder, fences, after, resigns }
         }
-        Action::Database { holder, group, report } => {
-            Command::Database { request, holder, group, report }
+        Action::Database { holder, group, report, stores } => {
+            Command::Database { request, holder, group, report, stores }
         }
         Action::Rejoin { group, fork, reason } => {
             Command::Rejoin { request, by, group, fork, reason }

@@ -18,7 +18,7 @@ use crate::controller::round::standby::is_up_by_reports;
 use crate::controller::view::agent_problems::missing_standby_agent;
 use crate::controller::{Context, Sink, limits};
 use crate::health::Verdict;
-use crate::lease::Proof;
+use crate::lease::{ProcessState, Proof};
 use crate::ledger::{Evidence, FenceProof};
 use crate::policy::Hold;
 use crate::switchover::{Event, Hook, Kind, State, Step, Switchover};
@@ -150,18 +150,18 @@ impl Driver<'_> {
     /// Returns whether the precheck must not go on.
     fn waits_for_standby(&mut self, switchover: &Switchover) -> bool {
         let (ledger, Switchover { id, group, to, .. }) = (&self.cx.ledger, switchover);
-        let Some((settings, _)) =
-            ledger.database(group).filter(|_| ledger.awaits_catch_up(switchover))
+        let Some(((settings, _), store)) =
+            ledger.database(group).zip(ledger.store_to_catch_up(switchover))
         else {
             self.prechecks.standby_is_close(*id);
             return false;
         };
         if self.prechecks.standby_is_behind(self.cx, *id)
-            < settings.within + self.cx.speeds.allowance()
+            < settings.all_within() + self.cx.speeds.allowance()
         {
             self.fencing.wait_until(*id, self.cx.now + limits::VERIFY_PAUSE);
         } else {
-            let why = reasons::database_not_caught_up(&settings.name, to, &settings.within);
+            let why = reasons::database_not_caught_up(store, to, &settings.all_within());
             self.steps.advance(self.out, *id, Event::Abandon, why);
         }
         true
@@ -263,12 +263,12 @@ impl Driver<'_> {
             self.fencing.wait_until(*id, due);
             return CatchUp::Waiting(reasons::database_loss_unknown(&to));
         };
-        let due = since + settings.within + self.cx.speeds.allowance();
+        let due = since + settings.all_within() + self.cx.speeds.allowance();
         if self.cx.now < due {
             self.fencing.wait_until(*id, due);
             return CatchUp::Waiting(why);
         }
-        CatchUp::Late(reasons::database_catch_up_timed_out(&settings.within, &why))
+        CatchUp::Late(reasons::database_catch_up_timed_out(&settings.all_within(), &why))
     }
 
     /// Returns the votes' verdict on the target, and requests a new round if none is open. Votes on
@@ -339,8 +339,12 @@ impl Driver<'_> {
         if !switchover.graceful() || has_returned {
             return None;
         }
+        let starting = self.cx.ledger.starting_processes(switchover).map(|it| it.state);
         Some(match switchover.state {
             State::Stuck => self.cx.now,
+            _ if starting == Some(ProcessState::StartFailed) => self.cx.now,
+            // Its stores have taken over, and its agent reports when the start has had its time.
+            _ if starting.is_some() => Moment::NEVER,
             _ => {
                 self.fencing.opened_at(self.cx, switchover.id)
                     + settings.within
@@ -358,7 +362,10 @@ impl Driver<'_> {
             return false;
         };
         let note = status.server(to).and_then(|server| server.note.as_ref());
-        let why = reasons::database_not_promoted(&settings.name, to, &settings.within, &note);
+        let why = match self.cx.ledger.starting_processes(switchover) {
+            Some(report) => reasons::application_not_started(group, to, &report.error),
+            None => reasons::database_not_promoted(&settings.name, to, &settings.within, &note),
+        };
         self.steps.advance(self.out, *id, Event::Undo, why);
         true
     }
@@ -374,6 +381,7 @@ impl Driver<'_> {
         let (holders, _) = lease.acting(to, epoch);
         let exclusive = self.cx.ledger.config().and_then(|c| c.groups.get(group)?.exclusive);
         let start = exclusive.map_or(limits::RECEIPT_LOST, |exclusive| exclusive.start);
+        let start = start + self.cx.ledger.time_for_processes(switchover);
         let due = self.fencing.opened_at(self.cx, *id) + start + self.cx.speeds.allowance();
         if self.cx.now < due {
             let returns = self.return_time(switchover).filter(|at| *at > self.cx.now);
@@ -383,8 +391,14 @@ impl Driver<'_> {
         if mutants::active(Mutant::M142StartAwaitedForEver) {
             return;
         }
+        let starting = self.cx.ledger.starting_processes(switchover);
         let who = match self.cx.ledger.database(group) {
             _ if holders == 0 => reasons::no_agent_registered(),
+            _ if starting.is_some() => reasons::application_not_started(
+                group,
+                to,
+                &starting.and_then(|it| it.error.as_ref()),
+            ),
             Some((settings, status)) => {
                 let note = status.server(to).and_then(|server| server.note.as_ref());
                 reasons::database_start_awaited(&settings.name, &note)
@@ -432,8 +446,9 @@ impl Driver<'_> {
     fn await_proof_of_return(&mut self, switchover: &Switchover, proof: FenceProof) {
         let Switchover { id, group, from, to, .. } = switchover;
         let Some((settings, _)) = self.cx.ledger.database(group) else { return };
-        let due =
-            self.fencing.stopped_at(self.cx, *id) + settings.within + self.cx.speeds.allowance();
+        let due = self.fencing.stopped_at(self.cx, *id)
+            + settings.all_within()
+            + self.cx.speeds.allowance();
         if self.cx.now < due {
             return self.fencing.wait_until(*id, due);
         }

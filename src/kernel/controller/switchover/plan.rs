@@ -1,6 +1,9 @@
 //! The dry run of a switchover: its steps, obstacles and warnings.
 
-use biplane_model::{Field as _, GroupName, MaxLoss, PlaneName};
+use std::collections::BTreeSet;
+use std::time::Duration;
+
+use biplane_model::{Field as _, GroupName, MaxLoss, PlaneName, spoken_span};
 
 use crate::controller::compare::advice;
 use crate::controller::compare::shown::Advice;
@@ -9,12 +12,15 @@ use crate::controller::request::refusals::refusal;
 use crate::controller::round::standby::is_up_by_reports;
 use crate::controller::soft_state::SoftState;
 use crate::controller::{Context, Plan, Response};
-use crate::ledger::{Authorization, Evidence, Ledger, Move, RefusalReason, SwitchCommand};
+use crate::ledger::{Authorization, Evidence, Ledger, Move, RefusalReason, SwitchCommand, limits};
 use crate::policy::{Facts, WhenBothDown};
 use crate::switchover::{
     AcceptedLoss, FORCED_STEPS, FORCED_STEPS_EXCLUSIVE, Kind, PLANNED_STEPS,
     PLANNED_STEPS_EXCLUSIVE,
 };
+
+/// The usual time for a hold's first stages, a database's clean stop and its promotion.
+const STORES_CHANGE_ROLES: Duration = Duration::from_secs(3);
 
 /// Returns the plan without changing anything. The ledger judges it by the same rules as the real
 /// command.
@@ -79,6 +85,20 @@ pub(crate) fn plan(
     {
         steps.insert(fence + 1, data);
     }
+    if let Some(fence) =
+        steps.iter().position(|step| step.starts_with("fence:")).filter(|_| *kind == Kind::Planned)
+    {
+        let stopped: BTreeSet<&str> =
+            cx.ledger.processes_stopped_by(group).map(|(group, _)| group.as_str()).collect();
+        if !stopped.is_empty() {
+            let groups = Vec::from_iter(stopped).join(", ");
+            steps.insert(
+                fence,
+                format!("stop: stop the processes of {groups}; a failure cancels the move"),
+            );
+        }
+        warnings.extend(pause(cx, group));
+    }
     let loss = cx.ledger.data_loss(group, to).filter(|it| !it.is_within(MaxLoss::None));
     if *kind == Kind::Forced && !there {
         warnings.extend(loss.map(|it| format!("unless {to} catches up, {}", it.reason())));
@@ -106,6 +126,39 @@ pub(crate) fn waking_warning(ledger: &Ledger, group: &GroupName, to: &PlaneName)
         (ledger.was_left_broken(group, to) && !is_up_by_reports(ledger, group, to))
             .then(|| format!("{to} had failed when {group} left it, and is still not healthy"))
     })
+}
+
+/// Describes how long a planned move of an application makes its users wait, by the last measurements.
+fn pause(cx: &Context, group: &GroupName) -> Option<String> {
+    let status = cx.ledger.database(group).map(|(_, status)| status);
+    let stores =
+        status.and_then(|it| it.replication.as_ref()).into_iter().flat_map(|it| it.stores.values());
+    let copy = stores.filter_map(|it| it.copy_ms).max().map(Duration::from_millis);
+    let start = cx
+        .ledger
+        .processes_stopped_by(group)
+        .filter_map(|(_, it)| it.start_took_ms)
+        .max()
+        .map(Duration::from_millis);
+    let parts = [
+        copy.map(|it| format!("the last copy of the files took {}", spoken_span(it))),
+        start.map(|it| format!("the last start took {}", spoken_span(it))),
+    ];
+    status?;
+    let measured = Some(Vec::from_iter(parts.into_iter().flatten()))
+        .filter(|it| !it.is_empty())?
+        .join(", and ");
+    let pause = copy.unwrap_or_default() + start.unwrap_or_default() + STORES_CHANGE_ROLES;
+    let limit = limits::USERS_HELD_FOR_RESTART;
+    let beyond = if pause > limit {
+        format!("; after {}, their requests fail", spoken_span(limit))
+    } else {
+        String::new()
+    };
+    Some(format!(
+        "users wait about {}, plus the time that the application takes to stop: {measured}{beyond}",
+        spoken_span(pause)
+    ))
 }
 
 /// Returns the step in which a switchover of a database waits for the standby.

@@ -1,12 +1,15 @@
 //! Before a planned move stops an exclusive group, gateways make new users wait, and running
-//! requests get a moment to finish.
+//! requests get a moment to finish. The agents then stop the application's processes.
 
-use biplane_model::GroupName;
+use std::time::Duration;
+
+use biplane_model::{GroupName, reasons};
 
 use super::drive::Driver;
 use crate::controller::{CarrierKind, limits};
+use crate::lease::ProcessState;
 use crate::ledger::{ARBITER_SINCE, Command};
-use crate::switchover::{HoldStage, Switchover};
+use crate::switchover::{Event, HoldStage, Switchover};
 
 impl Driver<'_> {
     /// Takes the hold through its stages. Returns whether the source must not be fenced yet.
@@ -18,6 +21,10 @@ impl Driver<'_> {
             return false;
         }
         let stage = switchover.handover.held_users.map(|it| it.stage);
+        if let Some(held) = switchover.handover.held_users.filter(|it| it.stage == HoldStage::Stop)
+        {
+            return self.waits_for_stop(switchover, held.index);
+        }
         if let Some(stage) = stage {
             let holds = ledger.holds_for_moves();
             let is_busy =
@@ -29,16 +36,49 @@ impl Driver<'_> {
                 return true;
             }
         }
-        let has_gateway = |it| {
-            ledger.held_at(group, it).into_iter().any(|group| self.drained(group).next().is_some())
+        let has_work = |it| match it {
+            HoldStage::Stop => ledger.processes_stopped_by(group).next().is_some(),
+            _ => ledger
+                .held_at(group, it)
+                .into_iter()
+                .any(|group| self.drained(group).next().is_some()),
         };
-        let next = HoldStage::ALL.into_iter().find(|it| Some(*it) > stage && has_gateway(*it));
+        let next = HoldStage::ALL.into_iter().find(|it| Some(*it) > stage && has_work(*it));
         if let Some(stage) = next
             && self.prechecks.proposes_hold(*id, stage)
         {
             self.out.propose(Command::HoldUsers { switchover: *id, stage });
         }
         next.is_some()
+    }
+
+    /// Returns whether an agent has yet to stop its processes for the hold `index`. If one cannot, this cancels the move.
+    fn waits_for_stop(&mut self, switchover: &Switchover, index: u64) -> bool {
+        let began = self.prechecks.hold_began(self.cx, switchover.id, HoldStage::Stop);
+        let mut waits = false;
+        for (group, report) in self.cx.ledger.processes_stopped_by(&switchover.group) {
+            let within = Duration::from_millis(report.stop_within_ms);
+            let due = began + within + limits::RECEIPT_LOST + self.cx.speeds.allowance();
+            let why = match (report.answers == Some(index)).then_some(report.state) {
+                Some(ProcessState::Stopped) => continue,
+                Some(ProcessState::StopFailed) => {
+                    reasons::application_not_stopped(group, &report.plane, &report.error)
+                }
+                _ if due <= self.cx.now => {
+                    reasons::application_stop_unconfirmed(group, &report.plane, &within)
+                }
+                _ => {
+                    // Each turn checks again that the target is still up.
+                    self.fencing
+                        .wait_until(switchover.id, due.min(self.cx.now + limits::ASK_BACKOFF_MIN));
+                    waits = true;
+                    continue;
+                }
+            };
+            self.steps.advance(self.out, switchover.id, Event::Abandon, why);
+            return true;
+        }
+        waits
     }
 
     /// Returns, for each live gateway of a group, the last hold for which its requests have finished.

@@ -34,7 +34,7 @@ use crate::controller::round::standby::is_up_by_reports;
 use crate::controller::{Context, Effect, EffectId, Receipt, ReceiptOutcome, Sink, limits};
 use crate::health::limits::TRAVEL;
 use crate::ledger::{Cluster, Ledger};
-use crate::switchover::{Event, Kind, Switchover};
+use crate::switchover::{Event, Kind, State, Switchover};
 
 /// A place at which the new route is checked: one name at a DNS server, or a public endpoint (front
 /// door).
@@ -266,7 +266,8 @@ impl Verifying {
                 continue;
             };
             let standing = standing(cx, witnesses, survey.as_ref(), config, &switchover, running);
-            match conclusion(cx, survey.as_ref(), &switchover, running, standing) {
+            let end = conclusion(cx, survey.as_ref(), &switchover, running, standing);
+            match end.and_then(|end| with_followers(&cx.ledger, &switchover, end)) {
                 Some(end) => steps.conclude(out, id, end),
                 None => self.ask_vantages(cx, out, config, &switchover),
             }
@@ -425,6 +426,26 @@ fn conclusion(
     let stuck = judged.cut_off && switchover.drill.is_none() && switchover.kind != Kind::Forced;
     let event = if stuck { Event::Strand } else { Event::Verified };
     Some(Conclusion { event, note, verification: Some(judged.verification), ..spread })
+}
+
+/// Adds the results of the groups that follow to that of their leader. Returns `None` while one is still on its way.
+fn with_followers(ledger: &Ledger, leader: &Switchover, mut end: Conclusion) -> Option<Conclusion> {
+    let is_done = end.event == Event::Verified;
+    for follower in ledger.moves_of_followers(leader).filter(|_| is_done) {
+        // One that waits for its data may never arrive.
+        if !follower.state.ended() && !leader.is_overdue(ledger.time()) {
+            return None;
+        }
+        if follower.state != State::Done || follower.is_broken() {
+            let verification = end.verification.get_or_insert_default();
+            verification.result = VerificationResult::Broken;
+            verification
+                .broken
+                .push(reasons::application_follower_failed(&follower.group, &follower.outcome));
+            end.note = reasons::route_broken(&leader.to, &verification.broken);
+        }
+    }
+    Some(end)
 }
 
 fn judge(

@@ -19,7 +19,7 @@ const PERIOD_REQUESTS: u64 = 5;
 const SILENCE_MS: u64 = 30_000;
 /// A later silence is not due to the move. Browsers keep a DNS answer for a minute.
 const WATCHED_MS: u64 = 110_000;
-/// Traffic that stays away for so long is the usual one.
+/// Time after which the lower traffic counts as usual, and the alarm ends.
 const ALARM_MS: u64 = 3_600_000;
 
 pub(crate) fn conditions_of_vanished(

@@ -10,9 +10,9 @@ use biplane_model::{
 };
 use serde::{Deserialize, Serialize};
 
-use crate::lease::{Database, DatabaseReport, OrderKind};
+use crate::lease::{Database, DatabaseReport, OrderKind, Store};
 use crate::ledger::{DatabaseStatus, GivenOrder, Ledger, Logged};
-use crate::switchover::DataLoss;
+use crate::switchover::{DataLoss, StoreLoss};
 
 /// The age from which a report is stale. Agents report at least every 10 s.
 const STALE_AFTER: Duration = Duration::from_secs(15);
@@ -45,6 +45,50 @@ pub struct DatabaseSummary {
     /// The maintenance in force, or a restart or rebuild that has not been carried out yet.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub order: Option<OrderSummary>,
+    /// Each store of a group that has several, or has files. `servers` then has the role of the one that is least ready.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub stores: Vec<StoreSummary>,
+}
+
+/// One of the stores of a group.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schemas", derive(schemars::JsonSchema))]
+#[non_exhaustive]
+pub struct StoreSummary {
+    pub name: ServiceName,
+    pub engine: EngineKind,
+    /// The most that a failover loses of it, while the group has a guarantee.
+    pub max_loss: MaxLoss,
+    /// Its state on each plane.
+    pub servers: BTreeMap<PlaneName, ServerSummary>,
+    /// The standby's lag in milliseconds.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub lag_ms: Option<u64>,
+    /// For files, the time that the last complete copy took, in milliseconds.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub copy_ms: Option<u64>,
+}
+
+/// Returns a warning for each group that serves its users at another site than a database that it needs.
+pub(super) fn groups_apart(ledger: &Ledger) -> Vec<String> {
+    let Some(config) = ledger.config() else { return Vec::new() };
+    let plane =
+        |group| {
+            config.planes.get(config.plane_index(
+                &ledger.routes().get(group).filter(|_| !ledger.in_flight(group))?.plane,
+            )?)
+        };
+    let pairs = config
+        .groups
+        .iter()
+        .flat_map(|(group, it)| it.needs.iter().map(move |needed| (group, needed)));
+    let apart = pairs.filter_map(|(group, needed)| {
+        let ((database, _), own, other) = (ledger.database(needed)?, plane(group)?, plane(needed)?);
+        (own.site != other.site).then(|| {
+            reasons::application_apart(group, &own.name, &database.name, &other.name).to_string()
+        })
+    });
+    apart.collect()
 }
 
 /// An operator's order to the agents of a database.
@@ -107,7 +151,13 @@ impl DatabaseSummary {
 /// Describes the loss of a move that has not happened yet.
 impl Field for DataLoss {
     fn reason(&self) -> Reason {
+        let of_store = |(name, it): (&ServiceName, &StoreLoss)| {
+            reasons::store_loss(name, &Self { bound: it.bound, ..Self::default() })
+        };
         match self.bound {
+            bound if self.stores.values().any(|it| it.bound != bound) => {
+                reasons::several(&Vec::from_iter(self.stores.iter().map(of_store)))
+            }
             Some(MaxLoss::None) => reasons::data_loss_none(),
             Some(bound) => reasons::data_loss_bounded(&bound, &self.estimate_ms),
             None => reasons::data_loss_unbounded(&self.estimate_ms),
@@ -189,7 +239,7 @@ impl<'a> DatabaseView<'a> {
     pub(crate) fn guarantee(&self) -> Result<MaxLoss, NoGuarantee> {
         let given = self.status.replication.as_ref().and_then(|it| it.report.guarantee);
         let loss = self.ledger.data_loss(self.group, self.standby);
-        let passes = loss.is_some_and(|it| it.is_within(self.settings.max_loss));
+        let passes = loss.is_some_and(|it| it.is_allowed(self.settings));
         if let Some(why) = self.maintenance() {
             return Err(NoGuarantee { why, advice: "" });
         }
@@ -229,6 +279,12 @@ impl<'a> DatabaseView<'a> {
         };
         if let Some(fork) = self.fork(standby) {
             return no(fork, "");
+        }
+        if let Some(why) = self.ledger.further_store_behind(self.group, standby) {
+            return no(
+                why,
+                "`biplane status GROUP` shows each store, and the agents' logs say what fails",
+            );
         }
         let noted = |why: Reason| reasons::data_server_note(&why, &server.note);
         let check =
@@ -276,7 +332,21 @@ impl<'a> DatabaseView<'a> {
     pub(crate) fn fork(&self, plane: &PlaneName) -> Option<Reason> {
         let server = self.status.server(plane).filter(|it| it.role == DatabaseRole::Forked)?;
         let Fork { transactions, saved, .. } = server.fork.as_ref()?;
-        let name = &self.settings.name;
+        let is_forked = |name: &ServiceName| {
+            self.status
+                .servers
+                .get(plane)
+                .and_then(|it| it.store(name))
+                .is_some_and(|it| it.fork == server.fork)
+        };
+        let (name, store) = self
+            .settings
+            .stores()
+            .find(|(name, _)| is_forked(name))
+            .or_else(|| self.settings.stores().next())?;
+        if store.engine == EngineKind::Files {
+            return Some(reasons::store_files_forked(name, plane));
+        }
         let extent = transactions
             .map_or_else(reasons::data_fork_uncounted, |it| reasons::data_fork_counted(&it));
         let next = if self.may_discard(server) {
@@ -287,9 +357,39 @@ impl<'a> DatabaseView<'a> {
         Some(reasons::data_fork(name, plane, &extent, saved, &next))
     }
 
-    fn server_summary(&self, plane: &PlaneName) -> ServerSummary {
+    /// Returns the state of one store on both planes, or without one, the joint state.
+    fn servers(&self, store: Option<&ServiceName>) -> BTreeMap<PlaneName, ServerSummary> {
+        [self.primary, self.standby]
+            .map(|plane| (plane.clone(), self.server_summary(plane, store)))
+            .into()
+    }
+
+    /// Returns nothing for a group whose only store is a database server.
+    pub(crate) fn stores(&self) -> Vec<StoreSummary> {
+        let Database { name: first, engine, others, .. } = self.settings;
+        let measured = self.status.replication.as_ref().filter(|it| !self.is_stale(it));
+        let stores =
+            self.settings.stores().filter(|_| !others.is_empty() || *engine == EngineKind::Files);
+        let summary = |(name, store): (&ServiceName, Store)| StoreSummary {
+            name: name.clone(),
+            engine: store.engine,
+            max_loss: store.max_loss,
+            servers: self.servers(Some(name)),
+            lag_ms: if name == first {
+                self.lag_ms()
+            } else {
+                measured.and_then(|it| it.progress(name)?.lag_ms)
+            },
+            copy_ms: measured.and_then(|it| it.stores.get(name)?.copy_ms),
+        };
+        stores.map(summary).collect()
+    }
+
+    fn server_summary(&self, plane: &PlaneName, store: Option<&ServiceName>) -> ServerSummary {
         let logged = self.status.servers.get(plane);
-        let state = logged.map(|it| it.report.state.clone()).unwrap_or_else(|| DatabaseState {
+        let state =
+            logged.and_then(|it| store.map_or(Some(&it.report.state), |name| it.store(name)));
+        let state = state.cloned().unwrap_or_else(|| DatabaseState {
             note: Some("no agent has reported".to_owned()),
             ..DatabaseState::default()
         });
@@ -319,13 +419,13 @@ impl<'a> DatabaseView<'a> {
 
     pub(crate) fn summary(&self) -> DatabaseSummary {
         let guarantee = self.guarantee();
-        let server = |plane: &PlaneName| (plane.clone(), self.server_summary(plane));
         DatabaseSummary {
             name: self.settings.name.clone(),
             engine: self.settings.engine,
             max_loss: self.settings.max_loss,
             adopted: self.status.adopted,
-            servers: [self.primary, self.standby].map(server).into(),
+            servers: self.servers(None),
+            stores: self.stores(),
             guarantee: guarantee.as_ref().ok().copied(),
             no_guarantee: guarantee.err().map(|it| it.why.to_string()),
             lag_ms: self.lag_ms(),

@@ -48,6 +48,7 @@ impl View {
             .collect();
         status.warnings.extend(unchecked_groups_warning(&status.groups));
         status.warnings.extend(short_group_timers(config, &self.round_trips));
+        status.warnings.extend(super::database::groups_apart(&self.ledger));
         status.warnings.extend(self.stuck());
         status.warnings.extend(self.waiting());
         status.warnings.extend(self.drilling());
@@ -542,6 +543,7 @@ impl View {
                 hold: (holds.get(&settings.group).copied())
                     .or_else(|| self.ledger.hold_for_stop(&settings.group)),
                 gateways: self.ledger.working_gateways(&settings.group),
+                no_fallback: group.no_fallback,
             };
             table.routes.insert(name.clone(), entry);
         }

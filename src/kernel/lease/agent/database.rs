@@ -11,7 +11,7 @@ use super::exchange::{AgentOutput, HookKind};
 use super::held::AgentGroup;
 use super::reports::Reporter;
 use super::writes::Writes;
-use crate::lease::database::Guarantor;
+use crate::lease::database::{Guarantor, StoreReports};
 use crate::lease::held_lease::Phase;
 
 /// Time between two readings of the server's state, and between two requests to the other agent.
@@ -39,6 +39,8 @@ pub(super) struct Server {
     pub(super) state: DatabaseState,
     #[serde(default)]
     pub(super) local: LocalFacts,
+    #[serde(default)]
+    pub(super) stores: StoreReports,
     /// The last epoch in which a site with several servers had a primary.
     pub(super) primary_in: Option<Epoch>,
     /// The epoch in which this agent has begun to withdraw the guarantee of its site's last leader.
@@ -109,7 +111,11 @@ impl Server {
                 self.role_changed_at = now;
                 self.step_at = now;
             }
-            HookKind::Check | HookKind::State | HookKind::Mark => {}
+            HookKind::Check
+            | HookKind::State
+            | HookKind::Mark
+            | HookKind::Start
+            | HookKind::Stop => {}
         }
     }
 
@@ -151,18 +157,23 @@ impl AgentGroup {
         self.hook.map(|(hook, _)| hook)
     }
 
-    fn is_left_alone(&self) -> bool {
+    pub(super) fn is_left_alone(&self) -> bool {
         let database = self.entry.as_ref().and_then(|entry| entry.database.as_ref());
         database.is_some_and(|it| it.leaves_alone(self.hold.plane()))
     }
 
     /// Records the result of `AgentOutput::ReadState`.
-    pub(super) fn on_state(&mut self, state: DatabaseState, local: LocalFacts) {
+    pub(super) fn on_state(
+        &mut self,
+        state: DatabaseState,
+        local: LocalFacts,
+        stores: StoreReports,
+    ) {
         let running = self.running_hook();
         let Some(server) = &mut self.server else { return };
         let Some(began) = server.reading.take() else { return };
         server.read_at = Some(began);
-        (server.state, server.local) = (state.bounded(), local);
+        (server.state, server.local, server.stores) = (state.bounded(), local, stores);
         if server.state.role == DatabaseRole::Primary && server.writes.lacks_position() {
             server.writes = Writes::Unbounded;
         }
@@ -173,7 +184,7 @@ impl AgentGroup {
                 server.commits_wait = synchronous;
             }
             let state = DatabaseState { synchronous, ..server.state.clone() };
-            server.guarantor.iter_mut().for_each(|it| it.sample(began, &state));
+            server.guarantor.iter_mut().for_each(|it| it.sample(began, &state, &server.stores));
         }
     }
 
@@ -219,7 +230,7 @@ impl AgentGroup {
                         settings,
                     ) => match settings {
                         Some((entry, database)) if !database.is_in_maintenance() => {
-                            guarantor.review(database.max_loss, entry.length, seq, now);
+                            guarantor.review(database, entry.length, seq, now);
                         }
                         Some(_) | None => guarantor.withdraw(seq),
                     },
@@ -232,7 +243,11 @@ impl AgentGroup {
             }
             Phase::Stopped {} => {
                 let active = self.entry.as_ref().and_then(|entry| entry.plane.as_ref());
-                if role == Some(DatabaseRole::Primary) || is_left_alone {
+                // The joint role is that of the store which is least ready.
+                let takes_writes = role == Some(DatabaseRole::Primary)
+                    || (role.is_some()
+                        && server.stores.values().any(|it| it.state.role == DatabaseRole::Primary));
+                if takes_writes || is_left_alone {
                     server.writes = Writes::Unbounded;
                 } else if role.is_some() && server.writes.is_unchanged(&server.state) {
                     server.writes = Writes::Bounded;
@@ -253,8 +268,7 @@ impl AgentGroup {
                     server.guarantor.iter_mut().for_each(|it| it.withdraw(seq));
                 }
                 let adopted = database.is_some_and(|database| database.adopted);
-                let is_own_primary =
-                    role == Some(DatabaseRole::Primary) && server.local.duty != Duty::Spare;
+                let is_own_primary = takes_writes && server.local.duty != Duty::Spare;
                 if adopted && self.cleared && is_own_primary {
                     self.cleared = false;
                     self.unleased = true;

@@ -8,7 +8,8 @@ use serde::{Deserialize, Serialize};
 
 use super::super::entry::LeaseEntry;
 use super::super::renewal::{Renewal, RenewalReply};
-use crate::lease::database::{DatabaseReport, PeerReply, PeerRequest};
+use crate::lease::database::{DatabaseReport, PeerReply, PeerRequest, StoreReports};
+use crate::lease::processes::ProcessReport;
 use crate::lease::renewal::Unwell;
 
 /// Delay before an agent resends an unanswered request to the controllers, or retries a failed
@@ -38,6 +39,10 @@ named! {
         State = "state",
         /// Writes a drill's test row. The runtime runs it, beside the other hooks.
         Mark = "mark",
+        /// Starts an application's processes, after its stores or after a move that was cancelled.
+        Start = "start",
+        /// Stops them gracefully for a planned move, while the lease goes on.
+        Stop = "stop",
     }
 }
 
@@ -84,6 +89,8 @@ pub enum AgentInput {
         /// The groups in which the agent is not registered.
         unseated: BTreeSet<GroupName>,
     },
+    /// The reply to `Processes`: the `seq` of each report that was accepted.
+    ProcessesTold(BTreeMap<GroupName, u64>),
     /// The reply to `Resign`. In each group, the resignation was accepted or the agent was not
     /// registered.
     Resigned(BTreeSet<GroupName>),
@@ -112,6 +119,8 @@ pub enum AgentInput {
         group: GroupName,
         state: DatabaseState,
         local: LocalFacts,
+        #[serde(default, skip_serializing_if = "StoreReports::is_empty")]
+        stores: StoreReports,
     },
     /// The log has accepted a `Report`. A refusal needs no input, because the report is repeated.
     Reported {
@@ -142,6 +151,8 @@ pub enum AgentOutput {
     Renew(Vec<Renewal>),
     /// Report that these services are running.
     Started(BTreeMap<GroupName, (PlaneName, Epoch)>),
+    /// Report the state of these applications' processes. The runtime adds the errors.
+    Processes(BTreeMap<GroupName, ProcessReport>),
     /// Report that these services are unhealthy.
     Unwell(BTreeMap<GroupName, Unwell>),
     /// Confirm that the services of these groups have stopped. Each value is the log index of the
@@ -164,7 +175,7 @@ pub enum AgentOutput {
     /// Read the state of the group's database. The runtime must always answer, with `StateRead`.
     ReadState { group: GroupName },
     /// Report the group's database to the controllers.
-    Report { group: GroupName, report: Box<DatabaseReport> },
+    Report { group: GroupName, report: Box<DatabaseReport>, stores: StoreReports },
     /// Send this request to the other plane's agent.
     AskPeer(Box<PeerRequest>),
     /// Kill the group's running hook and everything that it started.

@@ -15,6 +15,7 @@ use super::super::renewal::{Holder, Renewal};
 use super::super::terms::Terms;
 use super::database::Server;
 use super::exchange::{AgentOutput, CheckRule, HookKind, RETRY_INTERVAL};
+use super::processes::Processes;
 use super::watch::WatchdogState;
 use super::writes::Writes;
 use crate::lease::AGENT_STARTS;
@@ -78,6 +79,11 @@ pub(super) struct AgentGroup {
     pub(super) watched: bool,
     /// The database server on this host, if the group has one.
     pub(super) server: Option<Server>,
+    #[serde(default)]
+    pub(super) processes: Option<Processes>,
+    /// Whether an earlier process of the agent has left the processes running under a lease.
+    #[serde(default)]
+    pub(super) inherits_processes: bool,
 }
 
 impl AgentGroup {
@@ -121,6 +127,8 @@ impl AgentGroup {
             is_well: None,
             watched: false,
             server: None,
+            processes: None,
+            inherits_processes: false,
         }
     }
 
@@ -227,6 +235,7 @@ impl AgentGroup {
             {
                 if let Some(HolderAction::Start { epoch, by }) = self.hold.order(now) {
                     self.server.iter_mut().for_each(|it| it.writes.on_start(&it.state));
+                    self.on_activation(now);
                     self.run(group, (HookKind::Activate, Some(epoch)), "it may act", by, out);
                     // Recovery may take long, so the hook is killed only when the lease ends.
                     self.hook = Some((HookKind::Activate, Moment::NEVER));
@@ -263,6 +272,10 @@ impl AgentGroup {
         let (Some(rule), Phase::Acting { epoch }) = (self.check, self.hold.phase()) else { return };
         if self.hook.is_none() && self.check_at <= now {
             self.check_at = now + rule.every;
+            if !self.has_started() || self.is_left_alone() {
+                (self.check_failures, self.is_well) = (0, self.is_well.filter(|it| *it));
+                return;
+            }
             self.run(group, (HookKind::Check, Some(epoch)), "it acts", self.check_at, out);
         }
     }
@@ -313,17 +326,14 @@ impl AgentGroup {
         if let Some(server) = &mut self.server {
             server.on_hook_end(hook, well, now);
         }
+        self.on_process_hook_end(hook, well, now);
         match (hook, well) {
             (HookKind::Activate, true) => {
                 self.server.iter_mut().for_each(|it| it.writes = Writes::Unbounded);
                 self.hold.started();
-                let every = self.check.map_or(Duration::ZERO, |rule| rule.every);
-                (self.check_at, self.is_well, self.start_failed) = (now + every, None, false);
-                self.check_failures = 0;
-                if let Phase::Acting { epoch } = self.hold.phase() {
-                    self.acts = Some(epoch);
-                }
+                self.on_started(now);
             }
+            (HookKind::Start, true) => self.on_started(now),
             (HookKind::Activate, false) => {
                 self.on_failed_start(now);
                 self.hold.failed();
@@ -349,7 +359,9 @@ impl AgentGroup {
             }
             (HookKind::Check, well) => {
                 // Ignore the result if the check was killed because the service is being stopped.
-                if let Phase::Acting { epoch } = self.hold.phase() {
+                if let Phase::Acting { epoch } = self.hold.phase()
+                    && !self.is_told_to_stop()
+                {
                     self.on_check_result(epoch, well);
                 }
             }
@@ -361,9 +373,22 @@ impl AgentGroup {
                 | HookKind::Synchronous
                 | HookKind::Asynchronous
                 | HookKind::State
-                | HookKind::Mark,
+                | HookKind::Mark
+                | HookKind::Start
+                | HookKind::Stop,
                 _,
             ) => {}
+        }
+    }
+
+    fn on_started(&mut self, now: Moment) {
+        let every = self.check.map_or(Duration::ZERO, |rule| rule.every);
+        (self.check_at, self.is_well, self.start_failed) = (now + every, None, false);
+        self.check_failures = 0;
+        if let Phase::Acting { epoch } = self.hold.phase()
+            && self.has_started()
+        {
+            (self.acts, self.unwell) = (Some(epoch), None);
         }
     }
 
@@ -391,6 +416,7 @@ impl AgentGroup {
     /// lose the earlier reports when they drop a registration.
     pub(super) fn on_registered(&mut self) {
         self.seated = true;
+        self.repeat_process_report();
         if self.server.is_some() {
             // Writes wait for the first grant.
             self.renewed_at = None;
@@ -400,7 +426,7 @@ impl AgentGroup {
             Phase::Acting { epoch } if self.is_well == Some(false) => {
                 self.unwell = Some(self.unhealthy_report(epoch, false));
             }
-            Phase::Acting { epoch } => self.acts = Some(epoch),
+            Phase::Acting { epoch } => self.acts = self.has_started().then_some(epoch),
             Phase::Stopped {} => {
                 let gave_up = epoch.filter(|epoch| self.hold.gave_up(*epoch));
                 self.unwell = gave_up.map(|epoch| self.unhealthy_report(epoch, true));
@@ -435,7 +461,7 @@ impl AgentGroup {
     }
 
     pub(super) fn due(&self, plane: &PlaneName, now: Moment) -> Moment {
-        let mut due = self.hold.due().min(self.database_due(now));
+        let mut due = self.hold.due().min(self.database_due(now)).min(self.processes_due(now));
         if let Some((_, by)) = self.hook.filter(|_| !self.killed) {
             due = due.min(by);
         }

@@ -19,10 +19,11 @@ impl Agent {
     /// `None` if this agent has no database in that group.
     pub fn answer_peer(&mut self, request: PeerRequest, now: Moment) -> Option<PeerReply> {
         let held = self.groups.get_mut(&request.group)?;
-        let mut state = held.server.as_ref()?.state.clone();
+        let server = held.server.as_ref()?;
+        let (mut state, stores) = (server.state.clone(), server.stores.clone());
         state.concerns.retain(|it| it.kind == ConcernKind::Loss);
         let promised = request.renewal.as_ref().is_some_and(|renewal| held.promise(renewal, now));
-        Some(PeerReply { request, promised, state })
+        Some(PeerReply { request, promised, state, stores })
     }
 }
 
@@ -59,7 +60,7 @@ impl AgentGroup {
     pub(super) fn on_peer_reply(&mut self, reply: &PeerReply, now: Moment) {
         let guarantor = self.server.as_mut().and_then(|server| server.guarantor.as_mut());
         if let Some(guarantor) = guarantor.filter(|it| it.epoch() == reply.request.epoch) {
-            guarantor.compare(&reply.state);
+            guarantor.compare(&reply.state, &reply.stores);
         }
         if let Some(renewal) = reply.request.renewal.as_ref().filter(|_| reply.promised) {
             self.hold.extended(renewal, now);

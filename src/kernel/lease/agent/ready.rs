@@ -10,7 +10,7 @@ use biplane_model::{GroupName, Moment, PlaneName};
 use super::super::limits::STANDBY_RENEW_FACTOR;
 use super::Agent;
 use super::held::AgentGroup;
-use crate::lease::held_lease::Phase;
+use crate::lease::{Phase, ProcessState};
 
 impl Agent {
     /// Returns `Ok` if the group's service is running here and healthy, or could be started here,
@@ -38,6 +38,9 @@ impl AgentGroup {
         match self.hold.phase() {
             _ if !self.cleared => Some("the previous instance has not stopped yet"),
             Phase::Acting { .. } if self.is_well == Some(false) => Some("its check fails"),
+            Phase::Acting { .. } if self.process_state() == Some(ProcessState::StartFailed) => {
+                Some("its processes do not start")
+            }
             Phase::Acting { .. } => None,
             _ if here && self.hold.gave_up(entry.epoch) => {
                 Some("its check failed, and it was stopped")

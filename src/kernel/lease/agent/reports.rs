@@ -3,14 +3,14 @@
 
 use std::time::Duration;
 
-use biplane_model::{DatabaseRole, DatabaseState, Duty, Moment};
+use biplane_model::{DatabaseRole, DatabaseState, Duty, MaxLoss, Moment};
 use serde::{Deserialize, Serialize};
 
 use super::database::POLL_INTERVAL;
 use super::exchange::RETRY_INTERVAL;
 use super::held::AgentGroup;
 use super::writes::Writes;
-use crate::lease::database::{DatabaseReport, ReplicationReport};
+use crate::lease::database::{DatabaseReport, ReplicationReport, StoreReports};
 
 /// Minimum time between two reports that differ only in lag or progress.
 const PROGRESS_INTERVAL: Duration = Duration::from_secs(2);
@@ -23,12 +23,17 @@ pub(super) struct Reporter {
     /// The agent's public key.
     key: String,
     sent: Option<(DatabaseReport, Moment)>,
+    #[serde(default)]
+    sent_stores: StoreReports,
+    /// The `seq` of the first report that had the essentials of `sent_stores`.
+    #[serde(default)]
+    stores_since: u64,
     accepted: bool,
 }
 
 impl Reporter {
     pub(super) const fn new(key: String) -> Self {
-        Self { key, sent: None, accepted: false }
+        Self { key, sent: None, sent_stores: StoreReports::new(), stores_since: 0, accepted: false }
     }
 
     /// Returns the sequence number of the last report, or 0.
@@ -36,21 +41,32 @@ impl Reporter {
         self.sent.as_ref().map_or(0, |(report, _)| report.seq)
     }
 
-    fn is_due(&self, next: &DatabaseReport, refresh: Duration, now: Moment) -> bool {
+    fn has_other_stores(&self, next: &DatabaseReport, stores: &StoreReports) -> bool {
+        !store_essentials(next, &self.sent_stores).eq(store_essentials(next, stores))
+    }
+
+    fn is_due(
+        &self,
+        next: &DatabaseReport,
+        stores: &StoreReports,
+        refresh: Duration,
+        now: Moment,
+    ) -> bool {
         let Some((last, at)) = &self.sent else { return true };
         let progress = |report: &DatabaseReport| {
             let lag = report.replication.as_ref().and_then(|it| it.lag_ms);
             (report.state.note.clone(), lag.map(|ms| ms / 1_000))
         };
-        let interval = if essentials(last) != essentials(next) {
-            Duration::ZERO
-        } else if !self.accepted {
-            RETRY_INTERVAL
-        } else if progress(last) != progress(next) {
-            PROGRESS_INTERVAL.min(refresh)
-        } else {
-            refresh
-        };
+        let interval =
+            if essentials(last) != essentials(next) || self.has_other_stores(next, stores) {
+                Duration::ZERO
+            } else if !self.accepted {
+                RETRY_INTERVAL
+            } else if progress(last) != progress(next) {
+                PROGRESS_INTERVAL.min(refresh)
+            } else {
+                refresh
+            };
         now.since(*at) >= interval
     }
 }
@@ -65,9 +81,25 @@ fn essentials(report: &DatabaseReport) -> DatabaseReport {
     DatabaseReport { seq: 0, state, replication, ..report.clone() }
 }
 
+fn store_essentials(
+    report: &DatabaseReport,
+    stores: &StoreReports,
+) -> impl Iterator<Item = (DatabaseState, Option<MaxLoss>)> {
+    stores.values().map(|it| {
+        let position = it.state.position.filter(|_| report.fence.is_some());
+        (
+            DatabaseState { position, note: None, ..it.state.clone() },
+            it.progress.as_ref().map(|it| it.max_loss),
+        )
+    })
+}
+
 impl AgentGroup {
     /// Returns the report to send now, if one is due.
-    pub(super) fn database_report(&mut self, now: Moment) -> Option<DatabaseReport> {
+    pub(super) fn database_report(
+        &mut self,
+        now: Moment,
+    ) -> Option<(DatabaseReport, StoreReports)> {
         let vouching = self.vouching();
         let server = self.server.as_mut().filter(|it| it.local.duty != Duty::Spare)?;
         let entry = self.entry.as_ref().filter(|entry| entry.database.is_some())?;
@@ -93,6 +125,10 @@ impl AgentGroup {
             key: server.reporter.key.clone(),
             marks: server.marks.clone(),
         };
+        let mut stores = server.stores.clone();
+        for (name, store) in &mut stores {
+            store.progress = guarantor.and_then(|it| it.report_on(name, now));
+        }
         let database = entry.database.as_ref()?;
         // The last report is then that of another agent in this site.
         let is_replaced = server.local.duty == Duty::Leader
@@ -100,12 +136,16 @@ impl AgentGroup {
         let is_awaited =
             is_replaced || (database.catch_up.is_some() && report.replication.is_some());
         let refresh = if is_awaited { POLL_INTERVAL } else { REFRESH_INTERVAL };
-        if !server.has_been_read() || !server.reporter.is_due(&report, refresh, now) {
+        if !server.has_been_read() || !server.reporter.is_due(&report, &stores, refresh, now) {
             return None;
         }
         server.reporter.sent = Some((report.clone(), now));
+        if server.reporter.has_other_stores(&report, &stores) {
+            server.reporter.stores_since = report.seq;
+        }
+        server.reporter.sent_stores.clone_from(&stores);
         server.reporter.accepted = false;
-        Some(report)
+        Some((report, stores))
     }
 
     /// Records that the log has accepted `report`.
@@ -115,6 +155,8 @@ impl AgentGroup {
         // Between distant or busy sites, the reply can come after the report was repeated.
         let same = |(last, _): &(DatabaseReport, Moment)| essentials(last) == essentials(report);
         let released = server.guarantor.as_ref().is_none_or(|it| !it.is_withdrawing());
-        server.reporter.accepted |= released && server.reporter.sent.as_ref().is_some_and(same);
+        server.reporter.accepted |= released
+            && report.seq >= server.reporter.stores_since
+            && server.reporter.sent.as_ref().is_some_and(same);
     }
 }

@@ -29,6 +29,9 @@ pub struct LeaseRecord {
     guarantor: Option<Guarantor>,
     /// The end of the lease, or the earlier time that the guarantee sets.
     stopped_by: Moment,
+    /// Whether the group has processes, and they run.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    has_processes: bool,
 }
 
 impl LeaseRecord {
@@ -75,6 +78,7 @@ impl Agent {
             stop: held.hold.stop_time(),
             guarantor: guarantor.map(|it| it.for_successor(max_loss)),
             stopped_by: held.hold.ends().unwrap_or_default(),
+            has_processes: held.processes.is_some() && held.has_started(),
         })
     }
 }
@@ -90,7 +94,7 @@ impl AgentGroup {
             && !self.hold.is_fenced(record.epoch)
         {
             self.hold.adopt(record.epoch, record.ends, record.stop);
-            self.cleared = true;
+            (self.cleared, self.inherits_processes) = (true, record.has_processes);
             server.guarantor = record.guarantor;
         }
         self.server = Some(server);

@@ -7,6 +7,7 @@ use biplane_model::{Address, EngineKind, MaxLoss, PlaneName, Promotions, Service
 use serde::{Deserialize, Serialize};
 
 use super::order::{DatabaseOrder, OrderKind};
+use super::stores::Store;
 
 /// A group's database, as its agents see it.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -54,6 +55,12 @@ pub struct DatabaseEntry {
     /// each measurement, and gives this index as `obeyed` while its archive works. Since ruleset 14.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub catch_up: Option<u64>,
+    /// The further stores of the group. Since ruleset 14.
+    #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
+    pub others: BTreeMap<ServiceName, Store>,
+    /// Whether this store is made of files, and rejoins without asking. Since ruleset 14.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub files_rejoin: bool,
 }
 
 /// A bound on the loss that holds as long as a stopped primary has accepted no further write.

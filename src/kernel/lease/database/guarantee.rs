@@ -5,15 +5,21 @@
 //! from before it is sent until the log has recorded its withdrawal. While it binds, an
 //! asynchronous primary must stop within the guaranteed time of the newest covered sample, and a
 //! synchronous one must keep waiting for the standby.
+//!
+//! A group with several stores has one guarantee, which covers each store with its own limit.
 
-use std::collections::VecDeque;
+use std::collections::{BTreeMap, VecDeque};
 use std::time::Duration;
 
 use biplane_model::mutants::{self, Mutant};
-use biplane_model::{ConcernKind, DatabaseRole, DatabaseState, Epoch, MaxLoss, Moment, whole_ms};
+use biplane_model::{
+    ConcernKind, DatabaseRole, DatabaseState, Epoch, MaxLoss, Moment, ServiceName, whole_ms,
+};
 use serde::{Deserialize, Serialize};
 
+use super::entry::DatabaseEntry;
 use super::report::{DatabaseReport, ReplicationReport};
+use super::stores::{Store, StoreProgress, StoreReports};
 use crate::lease::limits::POSITIONS;
 
 /// The shortest time without a covered sample after which a guarantee is withdrawn. With a healthy
@@ -42,15 +48,76 @@ enum Guarantee {
     },
 }
 
-/// Tracks the standby's progress during one epoch of the primary, and decides on the guarantee.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub(crate) struct Guarantor {
-    epoch: Epoch,
+/// The progress of one store's standby.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+struct Progress {
     history: String,
     /// The samples that are not covered yet, oldest first.
     pending: VecDeque<Sample>,
     /// The newest covered sample.
     covered: Option<Sample>,
+}
+
+impl Progress {
+    fn sample(&mut self, at: Moment, state: &DatabaseState) {
+        let Some(position) = state.position else { return };
+        if self.history != state.history {
+            self.history.clone_from(&state.history);
+            self.pending.clear();
+        }
+        if self.pending.len() >= POSITIONS {
+            self.pending = self.pending.iter().copied().step_by(2).collect();
+        }
+        self.pending.push_back(Sample { at, position, synchronous: state.synchronous });
+    }
+
+    fn compare(&mut self, standby: &DatabaseState) {
+        let covers = |sample: &mut Sample| {
+            standby.role == DatabaseRole::Standby && standby.covers(&self.history, sample.position)
+        };
+        while let Some(sample) = self.pending.pop_front_if(covers) {
+            self.covered = Some(sample);
+        }
+    }
+
+    fn for_successor(&self) -> Self {
+        let covered = self.covered.map(|sample| Sample { synchronous: false, ..sample });
+        Self { history: self.history.clone(), pending: VecDeque::new(), covered }
+    }
+
+    fn age(&self, now: Moment) -> Duration {
+        self.covered.map_or(Duration::MAX, |covered| now.since(covered.at))
+    }
+
+    fn report(&self, max_loss: MaxLoss, now: Moment) -> StoreProgress {
+        let newest = self.pending.back().or(self.covered.as_ref());
+        let lag = newest.zip(self.covered).map(|(newest, covered)| newest.at.since(covered.at));
+        StoreProgress {
+            max_loss,
+            history: self.history.clone(),
+            position: self.covered.map_or(0, |covered| covered.position),
+            lag_ms: lag.map(whole_ms),
+            age_ms: self.covered.map(|covered| whole_ms(now.since(covered.at))),
+        }
+    }
+}
+
+/// A store after the group's first.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+struct OtherStore {
+    /// It changes only while no guarantee binds.
+    max_loss: MaxLoss,
+    progress: Progress,
+}
+
+/// Tracks the standby's progress during one epoch of the primary, and decides on the guarantee.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub(crate) struct Guarantor {
+    epoch: Epoch,
+    #[serde(flatten)]
+    first: Progress,
+    #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
+    others: BTreeMap<ServiceName, OtherStore>,
     guarantee: Guarantee,
     /// Whether the primary, or the standby, last had a concern of the kind `loss`.
     #[serde(default)]
@@ -60,12 +127,11 @@ pub(crate) struct Guarantor {
 }
 
 impl Guarantor {
-    pub(crate) const fn new(epoch: Epoch) -> Self {
+    pub(crate) fn new(epoch: Epoch) -> Self {
         Self {
             epoch,
-            history: String::new(),
-            pending: VecDeque::new(),
-            covered: None,
+            first: Progress::default(),
+            others: BTreeMap::new(),
             guarantee: Guarantee::None,
             primary_loses: false,
             standby_loses: false,
@@ -84,9 +150,14 @@ impl Guarantor {
     /// Returns the state for the agent's next process. That process cannot know which reports
     /// reached the log, so it starts with a withdrawal.
     pub(crate) fn for_successor(&self, max_loss: MaxLoss) -> Self {
-        let mut next = Self { history: self.history.clone(), ..Self::new(self.epoch) };
+        let mut next = Self { first: self.first.for_successor(), ..Self::new(self.epoch) };
         (next.primary_loses, next.standby_loses) = (self.primary_loses, self.standby_loses);
-        next.covered = self.covered.map(|sample| Sample { synchronous: false, ..sample });
+        for (name, OtherStore { max_loss, progress }) in &self.others {
+            next.others.insert(
+                name.clone(),
+                OtherStore { max_loss: *max_loss, progress: progress.for_successor() },
+            );
+        }
         let synchronous = (max_loss == MaxLoss::None).then_some(MaxLoss::None);
         if let Some(limit) = self.binding().or(synchronous) {
             next.guarantee = Guarantee::Withdrawn { limit, after: 0 };
@@ -108,56 +179,56 @@ impl Guarantor {
 
     /// Returns the time by which the primary must have stopped to keep the guarantee.
     pub(crate) fn deadline(&self) -> Moment {
-        match (self.binding(), self.covered) {
-            (Some(MaxLoss::AtMost(span)), Some(covered))
-                if !mutants::active(Mutant::M122DeadlineIgnored) =>
-            {
-                covered.at + span
-            }
-            _ => Moment::NEVER,
-        }
+        let Some(limit) = self.binding().filter(|_| !mutants::active(Mutant::M122DeadlineIgnored))
+        else {
+            return Moment::NEVER;
+        };
+        let ends = self.stores(limit).filter_map(|(limit, progress)| match limit {
+            MaxLoss::AtMost(span) => Some(progress.covered?.at + span),
+            MaxLoss::None => None,
+        });
+        ends.min().unwrap_or(Moment::NEVER)
+    }
+
+    /// Returns the limit and the progress of each store. `first` is the limit of the first.
+    fn stores(&self, first: MaxLoss) -> impl Iterator<Item = (MaxLoss, &Progress)> {
+        [(first, &self.first)]
+            .into_iter()
+            .chain(self.others.values().map(|it| (it.max_loss, &it.progress)))
     }
 
     /// Records the state of the primary, which was read after `at`.
-    pub(crate) fn sample(&mut self, at: Moment, state: &DatabaseState) {
+    pub(crate) fn sample(&mut self, at: Moment, state: &DatabaseState, stores: &StoreReports) {
         self.primary_loses = state.concern(ConcernKind::Loss).is_some();
-        let Some(position) = state.position else { return };
-        if self.history != state.history {
-            self.history.clone_from(&state.history);
-            self.pending.clear();
-        }
-        if !state.synchronous {
+        if state.position.is_some() && !state.synchronous {
             self.commits_may_not_wait();
         }
-        if self.pending.len() >= POSITIONS {
-            self.pending = self.pending.iter().copied().step_by(2).collect();
+        self.first.sample(at, state);
+        for (name, other) in &mut self.others {
+            stores.get(name).into_iter().for_each(|it| other.progress.sample(at, &it.state));
         }
-        self.pending.push_back(Sample { at, position, synchronous: state.synchronous });
     }
 
     /// Records that the primary may acknowledge commits without the standby from now on.
     pub(crate) fn commits_may_not_wait(&mut self) {
-        self.pending.iter_mut().chain(&mut self.covered).for_each(|it| it.synchronous = false);
+        let Progress { pending, covered, .. } = &mut self.first;
+        pending.iter_mut().chain(covered).for_each(|it| it.synchronous = false);
     }
 
     /// Records the state of the standby.
-    pub(crate) fn compare(&mut self, standby: &DatabaseState) {
+    pub(crate) fn compare(&mut self, standby: &DatabaseState, stores: &StoreReports) {
         if standby.role != DatabaseRole::Standby {
             return;
         }
         self.standby_loses = standby.concern(ConcernKind::Loss).is_some();
-        let covers = |sample: &mut Sample| standby.covers(&self.history, sample.position);
-        while let Some(sample) = self.pending.pop_front_if(covers) {
-            self.covered = Some(sample);
+        self.first.compare(standby);
+        for (name, other) in &mut self.others {
+            stores.get(name).into_iter().for_each(|it| other.progress.compare(&it.state));
         }
     }
 
     const fn is_partial(&self) -> bool {
         self.primary_loses || self.standby_loses
-    }
-
-    fn age(&self, now: Moment) -> Duration {
-        self.covered.map_or(Duration::MAX, |covered| now.since(covered.at))
     }
 
     /// Returns the age of the newest covered sample at which the guarantee is withdrawn. If
@@ -169,15 +240,50 @@ impl Guarantor {
     /// Returns whether the standby is close enough for a new guarantee. The limit is below
     /// `patience`, so that a steady lag does not make the guarantee come and go.
     fn is_close(&self, max_loss: MaxLoss, lease: Duration, now: Moment) -> bool {
-        self.age(now) <= Self::patience(max_loss, lease) * 2 / 3
+        self.stores(max_loss).all(|(limit, it)| it.age(now) <= Self::patience(limit, lease) * 2 / 3)
+    }
+
+    fn keeps_up(&self, max_loss: MaxLoss, lease: Duration, now: Moment) -> bool {
+        self.stores(max_loss).all(|(limit, it)| it.age(now) < Self::patience(limit, lease))
+    }
+
+    /// Adopts the further stores of the cluster file, unless a guarantee binds that was given for others.
+    /// Returns whether it has them.
+    fn adopt(&mut self, others: &BTreeMap<ServiceName, Store>) -> bool {
+        let wanted = others.iter().map(|(name, it)| (name, it.max_loss));
+        if self
+            .others
+            .iter()
+            .map(|(name, it)| (name, it.max_loss))
+            .eq(others.iter().map(|(name, it)| (name, it.max_loss)))
+        {
+            return true;
+        }
+        if self.binding().is_none() {
+            let mut known = std::mem::take(&mut self.others);
+            for (name, max_loss) in wanted {
+                let progress = known.remove(name).map(|it| it.progress).unwrap_or_default();
+                self.others.insert(name.clone(), OtherStore { max_loss, progress });
+            }
+        }
+        self.binding().is_none()
     }
 
     /// Gives or withdraws the guarantee of a running primary. `seq` is that of the last report.
-    pub(crate) fn review(&mut self, max_loss: MaxLoss, lease: Duration, seq: u64, now: Moment) {
-        let waits = self.covered.is_some_and(|covered| covered.synchronous);
-        let possible = (max_loss != MaxLoss::None || waits) && !self.is_partial();
+    pub(crate) fn review(
+        &mut self,
+        database: &DatabaseEntry,
+        lease: Duration,
+        seq: u64,
+        now: Moment,
+    ) {
+        let max_loss = database.max_loss;
+        let waits = self.first.covered.is_some_and(|covered| covered.synchronous);
+        let possible = self.adopt(&database.others)
+            && (max_loss != MaxLoss::None || waits)
+            && !self.is_partial();
         if let Guarantee::Given(limit) = self.guarantee {
-            if limit != max_loss || !possible || self.age(now) >= Self::patience(limit, lease) {
+            if limit != max_loss || !possible || !self.keeps_up(limit, lease, now) {
                 self.withdraw(seq);
             }
         } else if possible
@@ -221,25 +327,30 @@ impl Guarantor {
         if waits && self.binding() == Some(MaxLoss::None) {
             return true;
         }
-        let keeps_up = waits && self.age(now) < Self::patience(max_loss, lease);
+        let keeps_up = waits && self.keeps_up(max_loss, lease, now);
         max_loss == MaxLoss::None && (keeps_up || self.is_close(max_loss, lease, now))
     }
 
     pub(crate) fn report(&self, now: Moment) -> ReplicationReport {
-        let newest = self.pending.back().or(self.covered.as_ref());
-        let lag = newest.zip(self.covered).map(|(newest, covered)| newest.at.since(covered.at));
+        let StoreProgress { history, position, lag_ms, age_ms, .. } =
+            self.first.report(MaxLoss::None, now);
         ReplicationReport {
             epoch: self.epoch,
             guarantee: match self.guarantee {
                 Guarantee::Given(limit) => Some(limit),
                 Guarantee::None | Guarantee::Withdrawn { .. } => None,
             },
-            history: self.history.clone(),
-            position: self.covered.map_or(0, |covered| covered.position),
-            lag_ms: lag.map(whole_ms),
-            age_ms: self.covered.map(|covered| whole_ms(now.since(covered.at))),
+            history,
+            position,
+            lag_ms,
+            age_ms,
             is_partial: self.is_partial(),
         }
+    }
+
+    /// Returns the progress of a further store.
+    pub(crate) fn report_on(&self, store: &ServiceName, now: Moment) -> Option<StoreProgress> {
+        self.others.get(store).map(|it| it.progress.report(it.max_loss, now))
     }
 }
 
@@ -252,8 +363,8 @@ mod tests {
         let mut guarantor = Guarantor::new(Epoch { generation: 1, counter: 1 });
         for position in 0..3 * POSITIONS as u64 {
             let state = DatabaseState { position: Some(position), ..DatabaseState::default() };
-            guarantor.sample(Moment::from_micros(position), &state);
-            assert!(guarantor.pending.len() <= POSITIONS);
+            guarantor.sample(Moment::from_micros(position), &state, &StoreReports::new());
+            assert!(guarantor.first.pending.len() <= POSITIONS);
         }
     }
 
@@ -261,7 +372,11 @@ mod tests {
     fn concern_about_loss_on_the_primary_alone_is_reported() {
         let mut guarantor = Guarantor::new(Epoch { generation: 1, counter: 1 });
         let concerns = vec![biplane_model::Concern::new(ConcernKind::Loss, "a filter", "")];
-        guarantor.sample(Moment::ZERO, &DatabaseState { concerns, ..DatabaseState::default() });
+        guarantor.sample(
+            Moment::ZERO,
+            &DatabaseState { concerns, ..DatabaseState::default() },
+            &StoreReports::new(),
+        );
         assert!(guarantor.report(Moment::ZERO).is_partial);
     }
 }

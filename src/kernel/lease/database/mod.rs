@@ -12,6 +12,7 @@
 //! - `entry`: what the controllers tell the agents.
 //! - `order`: what operators tell the agents.
 //! - `peer`: what the two agents tell each other.
+//! - `stores`: further stores that move with it.
 //! - `guarantee`: when the primary's agent gives and withdraws its guarantee.
 
 mod entry;
@@ -20,6 +21,7 @@ mod order;
 mod peer;
 mod report;
 mod settings;
+mod stores;
 
 pub use entry::{DatabaseEntry, KeptBound};
 pub(super) use guarantee::Guarantor;
@@ -27,3 +29,4 @@ pub use order::{DatabaseOrder, OrderKind, OrderWish};
 pub use peer::{PeerReply, PeerRequest};
 pub use report::{DatabaseReport, ReplicationReport};
 pub use settings::{Database, Rejoin};
+pub use stores::{Store, StoreProgress, StoreReport, StoreReports};

@@ -3,6 +3,7 @@
 use biplane_model::{DatabaseState, Epoch, GroupName};
 use serde::{Deserialize, Serialize};
 
+use super::stores::StoreReports;
 use crate::lease::renewal::{Holder, Renewal};
 
 /// The primary's agent asks for the standby's position, and perhaps for a renewal of its lease.
@@ -27,4 +28,7 @@ pub struct PeerReply {
     pub promised: bool,
     /// The last state of its server.
     pub state: DatabaseState,
+    /// The last state of each store, if it has several.
+    #[serde(default, skip_serializing_if = "StoreReports::is_empty")]
+    pub stores: StoreReports,
 }

@@ -6,6 +6,8 @@ use std::time::Duration;
 use biplane_model::{Address, CheckName, EngineKind, MaxLoss, PlaneName, ServiceName, named};
 use serde::{Deserialize, Serialize};
 
+use super::stores::Store;
+
 named! {
     /// The handling of a server that has transactions which the primary lacks.
     #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
@@ -37,9 +39,23 @@ pub struct Database {
     /// Whether the standby's agent renews the primary's lease when the controllers do not
     /// (`on_loss = "peer"`).
     pub peer: bool,
+    /// The further stores of the group. Since ruleset 14.
+    #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
+    pub others: BTreeMap<ServiceName, Store>,
 }
 
 impl Database {
+    /// Returns the settings of all stores of the group, this one first.
+    pub fn stores(&self) -> impl Iterator<Item = (&ServiceName, Store)> {
+        let others = self.others.iter().map(|(name, store)| (name, store.clone()));
+        [(&self.name, Store::of(self))].into_iter().chain(others)
+    }
+
+    /// Returns the time that a switchover waits for the standbys of all stores.
+    pub(crate) fn all_within(&self) -> Duration {
+        self.others.values().map(|it| it.within).fold(self.within, Duration::max)
+    }
+
     /// The name of the check of the database's service that fails only if the agent stays unready.
     /// Confirmation rounds need not stay open for it: its failures are counted without them.
     pub const SLOW_CHECK: &str = CheckName::LASTING;

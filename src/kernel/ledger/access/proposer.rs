@@ -95,6 +95,7 @@ pub(crate) fn author(command: &Command) -> Option<(RequestKey, &str)> {
         | Command::Outrank { .. }
         | Command::Scheduled { .. }
         | Command::CutShort { .. }
+        | Command::JourneyCalled { .. }
         | Command::Compared { .. }
         | Command::Register { .. }
         | Command::Started { .. }

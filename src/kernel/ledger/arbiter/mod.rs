@@ -197,7 +197,7 @@ fn time_to_move(ledger: &Ledger, group: &GroupName) -> Duration {
         hooks.before.as_ref().map(|it| it.timeout),
         hooks.replication.as_ref().map(|it| it.within),
         // Once to catch up, and once for the promotion.
-        settings.database.as_ref().map(|it| it.within * 2),
+        settings.database.as_ref().map(|it| it.all_within() * 2),
         settings.exclusive.map(|it| it.terms.wait() + it.start),
         ledger.config().map(|it| it.timing.question_window + it.timing.verify_timeout),
     ];

@@ -4,7 +4,8 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 use biplane_model::{
-    Collect as _, DATABASE_TEXT, DatabaseRole, Fork, GroupName, PlaneName, reasons,
+    Collect as _, DATABASE_TEXT, DatabaseRole, EngineKind, Fork, GroupName, PlaneName, ServiceName,
+    reasons,
 };
 
 use super::kept::is_about_kept;
@@ -14,7 +15,7 @@ use super::state::{DatabaseKey, DatabaseStatus, Logged};
 use crate::lease::limits::MARKS;
 use crate::lease::{
     DatabaseReport, GroupLease, Holder, RegisteredHolder, RegistrationState, Rejoin, Run,
-    TenureError,
+    StoreReports, TenureError,
 };
 use crate::ledger::author::shortened;
 use crate::ledger::state::{Entry, Ledger};
@@ -153,6 +154,7 @@ pub(crate) fn report(
     holder: &Holder,
     group: GroupName,
     mut report: DatabaseReport,
+    mut stores: StoreReports,
 ) -> Outcome {
     if let Err(why) = check_report(ledger, holder, &group, &report) {
         return Outcome::Leases { refused: BTreeMap::from([(group, why)]) };
@@ -169,10 +171,26 @@ pub(crate) fn report(
             text.clear();
         }
     }
-    if let Some(fork) = &report.state.fork {
-        note_fork(ledger, entry, &group, &report.plane, fork);
+    let known = ledger.database(&group).map(|(it, _)| it.clone()).into_iter();
+    let known: BTreeMap<_, _> = known
+        .flat_map(|it| Vec::from_iter(it.stores().map(|(name, store)| (name.clone(), store))))
+        .collect_map();
+    stores.retain(|name, _| known.contains_key(name) && ledger.ruleset() >= ARBITER_SINCE);
+    for store in stores.values_mut() {
+        store.state = std::mem::take(&mut store.state).bounded();
+        store.progress.take_if(|it| it.history.len() > DATABASE_TEXT);
     }
-    let automatic = ledger.database(&group).is_some_and(|(it, _)| it.rejoin == Rejoin::Auto);
+    let mut automatic = false;
+    for (name, store) in &known {
+        let state = if stores.is_empty() && known.len() == 1 {
+            Some(&report.state)
+        } else {
+            stores.get(name).map(|it| &it.state)
+        };
+        let Some(fork) = state.and_then(|it| it.fork.as_ref()) else { continue };
+        automatic |= store.rejoin == Rejoin::Auto && report.state.fork.as_ref() == Some(fork);
+        note_fork(ledger, entry, &group, &report.plane, (name, store.engine), fork);
+    }
     let (at, wall) = (ledger.time, ledger.wall);
     let keeps = ledger.ruleset() >= ARBITER_SINCE;
     let claims = ledger.has_members(&group) && report.replication.is_some();
@@ -191,8 +209,13 @@ pub(crate) fn report(
                 status.unreported.clear();
                 status.last_primary = Some((report.plane.clone(), report.state.history.clone()));
             }
-            status.replication =
-                Some(Logged { report: replication, holder: holder.clone(), at, wall });
+            status.replication = Some(Logged {
+                report: replication,
+                holder: holder.clone(),
+                at,
+                wall,
+                stores: stores.clone(),
+            });
         }
         // Transactions that could not be counted may be a whole other database.
         if let Some(fork) = &report.state.fork
@@ -203,7 +226,7 @@ pub(crate) fn report(
             status.discard = Some(fork.id.clone());
         }
         let plane = report.plane.clone();
-        status.servers.insert(plane, Logged { report, holder: holder.clone(), at, wall });
+        status.servers.insert(plane, Logged { report, holder: holder.clone(), at, wall, stores });
     });
     review_order(ledger, entry, &group);
     Outcome::Leases { refused: BTreeMap::new() }
@@ -280,18 +303,23 @@ fn note_fork(
     entry: &mut Entry,
     group: &GroupName,
     plane: &PlaneName,
+    (store, engine): (&ServiceName, EngineKind),
     fork: &Fork,
 ) {
     let Some(transactions) = fork.transactions else { return };
     let moves = ledger.switchovers().values().rev().filter(|it| it.group == *group);
     let mut moves = moves.filter_map(|it| Some((it.id, &it.from, it.handover.data.as_ref()?)));
     let Some((id, from, data)) = moves.next() else { return };
-    if from != plane || data.transactions.is_some() {
+    if from != plane || data.stores.get(store).map_or(data.transactions, |it| it.lost).is_some() {
         return;
     }
-    ledger.switchovers.note_transactions_lost(id, transactions, fork.saved.clone());
+    ledger.switchovers.note_fork(id, store, transactions, fork.saved.clone());
     if transactions > 0 {
-        let text = reasons::database_transactions_lost(&id, &transactions, &plane, &fork.saved);
+        let text = if engine == EngineKind::Files {
+            reasons::store_files_set_aside(&id, &transactions, &plane, &fork.saved)
+        } else {
+            reasons::database_transactions_lost(&id, &transactions, &plane, &fork.saved)
+        };
         ledger.emit(entry, EventKind::Switchover, Some(group.clone()), text);
     }
 }

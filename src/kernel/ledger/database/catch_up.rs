@@ -1,10 +1,13 @@
 //! Lets the standby catch up before a planned move stops the primary. This module only reads the ledger.
 //! Since ruleset 14.
 
-use biplane_model::{ConcernKind, DatabaseRole, GroupName, Reason, reasons};
+use biplane_model::{
+    ConcernKind, DatabaseRole, EngineKind, GroupName, Reason, ServiceName, reasons,
+};
 
+use crate::lease::Store;
 use crate::ledger::{ARBITER_SINCE, Ledger};
-use crate::switchover::{State, Switchover};
+use crate::switchover::{State, Step, Switchover};
 
 /// Age in milliseconds up to which the standby's last known position counts as caught up. Polling and one round
 /// trip take that long.
@@ -28,15 +31,27 @@ impl Ledger {
             && self.reported(group, from).down == 0
     }
 
-    /// Returns whether the standby is not yet known to be close, and to have the writes from before the precheck.
-    pub(crate) fn awaits_catch_up(&self, switchover: &Switchover) -> bool {
-        let began = switchover.steps.last().map_or(0, |it| it.at.0);
-        let measured = self.database(&switchover.group).and_then(|(_, it)| it.replication.as_ref());
-        let has_caught_up = measured.is_some_and(|it| {
-            it.report.guarantee.is_some()
-                && it.report.age_ms.is_some_and(|age| age <= CAUGHT_UP_MS && began + age <= it.at.0)
-        });
-        !has_caught_up && self.stops_working_primary(switchover)
+    /// Returns a store whose standby is not yet known to be close, and to have the writes from before the precheck.
+    pub(crate) fn store_to_catch_up(&self, switchover: &Switchover) -> Option<&ServiceName> {
+        let (settings, status) =
+            self.database(&switchover.group).filter(|_| self.stops_working_primary(switchover))?;
+        let precheck = switchover.steps.iter().rfind(|it| it.step != Step::Stopping);
+        let began = precheck.map_or(0, |it| it.at.0);
+        let measured = status.replication.as_ref().filter(|it| it.report.guarantee.is_some());
+        let has_caught_up = |name: &ServiceName, store: &Store| {
+            let Some(logged) = measured else { return false };
+            let age = if *name == settings.name {
+                logged.report.age_ms
+            } else {
+                logged.progress(name).and_then(|it| it.age_ms)
+            };
+            // Files are as close as they get after one more copy.
+            age.is_some_and(|age| {
+                (age <= CAUGHT_UP_MS || store.engine == EngineKind::Files)
+                    && began + age <= logged.at.0
+            })
+        };
+        settings.stores().find(|(name, store)| !has_caught_up(name, store)).map(|(name, _)| name)
     }
 
     /// Returns why a planned move would break the archive: a standby deletes the WAL that it has not archived.

@@ -4,14 +4,14 @@ use std::time::Duration;
 
 use biplane_model::mutants::{self, Mutant};
 use biplane_model::{
-    ConcernKind, DatabaseRole, DatabaseState, GroupName, MaxLoss, PlaneName, Reason, reasons,
-    whole_ms,
+    ConcernKind, DatabaseRole, DatabaseState, EngineKind, GroupName, MaxLoss, PlaneName, Reason,
+    ServiceName, reasons, whole_ms,
 };
 
-use super::state::DatabaseStatus;
-use crate::lease::{Fence, GroupLease};
+use super::state::{DatabaseStatus, Logged};
+use crate::lease::{DatabaseReport, Fence, GroupLease, ReplicationReport, Store, StoreProgress};
 use crate::ledger::{ARBITER_SINCE, CONCERNS_SINCE, DATABASES_SINCE, Ledger};
-use crate::switchover::{AcceptedLoss, DataLoss, Switchover};
+use crate::switchover::{AcceptedLoss, DataLoss, StoreLoss, Switchover};
 
 /// The lag, in milliseconds, up to which a standby probably has every write of a primary that has
 /// hung or crashed. It is the age that the standby's last known position normally has.
@@ -28,12 +28,33 @@ impl Ledger {
     }
 
     fn data_loss_with_lag(&self, group: &GroupName, to: &PlaneName) -> Option<DataLoss> {
+        let (settings, _) = self.database(group)?;
+        let mut all = self.loss_of_store(group, None, to)?;
+        if settings.others.is_empty() && settings.engine != EngineKind::Files {
+            return Some(all);
+        }
+        for (name, Store { engine, .. }) in settings.stores() {
+            let bound =
+                self.loss_of_store(group, (*name != settings.name).then_some(name), to)?.bound;
+            all.bound = all.bound.zip(bound).map(|(worst, own)| worst.max(own));
+            all.stores.insert(name.clone(), StoreLoss { engine, bound, lost: None, saved: None });
+        }
+        Some(all)
+    }
+
+    /// Returns the loss of a further store, or without one, that of the first.
+    fn loss_of_store(
+        &self,
+        group: &GroupName,
+        store: Option<&ServiceName>,
+        to: &PlaneName,
+    ) -> Option<DataLoss> {
         let (_, status) = self.database(group)?;
         let lease = self.tenure(group)?;
 
         let is_partial = is_partial(status);
         let fence = lease.fence_standing().filter(|_| !is_partial);
-        let proven = fence.is_some_and(|fence| has_all(status, fence, to));
+        let proven = fence.is_some_and(|fence| has_all(status, store, fence, to));
         if proven || !status.adopted || had_last_lease(lease, to) {
             return Some(DataLoss { bound: Some(MaxLoss::None), ..DataLoss::default() });
         }
@@ -41,18 +62,22 @@ impl Ledger {
         let Some(logged) = status.replication.as_ref().filter(|_| !restored && !is_partial) else {
             return Some(DataLoss::default());
         };
-        let replication = &logged.report;
+        let Some(replication) = progress_of(logged, store) else {
+            return Some(DataLoss::default());
+        };
         // A standby whose promotion was interrupted stays stopped until a primary runs.
         let awaits_primary = |role| role == DatabaseRole::Stopped && status.kept.is_some();
-        let follows = status.server(to).is_some_and(|server| {
-            (server.role == DatabaseRole::Standby || awaits_primary(server.role))
-                && server.history == replication.history
-        });
+        let follows =
+            status.servers.get(to).and_then(|it| state_of(it, store)).is_some_and(|server| {
+                (server.role == DatabaseRole::Standby || awaits_primary(server.role))
+                    && server.history == replication.history
+            });
         // While the primary runs, the standby's logged position is older than the primary's report.
         let intact = lease.fence_standing().is_none_or(|fence| {
             status.servers.get(to).is_some_and(|it| {
                 it.report.fence == Some(fence.index)
-                    && it.report.state.covers(&replication.history, replication.position)
+                    && state_of(it, store)
+                        .is_some_and(|it| it.covers(&replication.history, replication.position))
             })
         });
         if !follows || !intact {
@@ -66,7 +91,9 @@ impl Ledger {
         let unguarded = replication
             .age_ms
             .map(|age| MaxLoss::AtMost(Duration::from_millis(age) + since + lease.wait()));
-        let bound = guarantee(status, lease).or(unguarded);
+        let given = guarantee(status, lease)
+            .map(|first| if store.is_some() { replication.max_loss } else { first });
+        let bound = given.or(unguarded);
         let estimate_ms = replication.lag_ms.filter(|_| bound != Some(MaxLoss::None));
         Some(DataLoss { bound, estimate_ms, ..DataLoss::default() })
     }
@@ -109,10 +136,14 @@ impl Ledger {
             {
                 is_close
             }
-            Some(DatabaseRole::Stopped) if !is_partial(status) => status
-                .server(from)
-                .zip(status.server(to))
-                .is_some_and(|(source, target)| has_reached(source, target)),
+            Some(DatabaseRole::Stopped) if !is_partial(status) => {
+                [None].into_iter().chain(settings.others.keys().map(Some)).all(|store| {
+                    let state = |plane| state_of(status.servers.get(plane)?, store);
+                    state(from)
+                        .zip(state(to))
+                        .is_some_and(|(source, target)| has_reached(source, target))
+                })
+            }
             // Only a fence yields the position of a server that hangs. It takes nothing from users, and
             // is tried once, so that it cannot interrupt the recovery that follows.
             Some(DatabaseRole::Unresponsive) => {
@@ -120,12 +151,14 @@ impl Ledger {
             }
             _ => false,
         };
-        if (guaranteed && loss.is_within(settings.max_loss)) || halted || loss.is_accepted(accepted)
-        {
+        if (guaranteed && loss.is_allowed(settings)) || halted || loss.is_accepted(accepted) {
             return None;
         }
         if let Some((plane, concern)) = status.concern(ConcernKind::Loss) {
             return Some(reasons::database_concern(&settings.name, plane, &concern.to_string()));
+        }
+        if let Some(why) = self.further_store_behind(group, to) {
+            return Some(why);
         }
         Some(match (role(to), loss.estimate_ms) {
             (None, _) => reasons::database_target_silent(&settings.name, &to),
@@ -136,6 +169,37 @@ impl Ledger {
                 reasons::database_target_not_following(&settings.name, &to, &from)
             }
             (Some(role), _) => reasons::database_target_no_standby(&settings.name, &to, &role),
+        })
+    }
+
+    /// Describes a further store that keeps the group from having a guarantee, although the first would allow one.
+    pub(crate) fn further_store_behind(&self, group: &GroupName, to: &PlaneName) -> Option<Reason> {
+        let (settings, status) = self.database(group)?;
+        let standby = status.servers.get(to)?;
+        standby
+            .store(&settings.name)
+            .or(Some(&standby.report.state))
+            .filter(|it| it.role == DatabaseRole::Standby)?;
+        settings.others.iter().find_map(|(name, store)| {
+            if let Some((plane, _)) = status.servers.iter().find(|(_, it)| it.store(name).is_none())
+            {
+                return Some(reasons::store_not_reported(name, plane));
+            }
+            let state = standby.store(name)?;
+            let lag = status.replication.as_ref()?.progress(name)?.lag_ms;
+            let why = match lag {
+                _ if state.role != DatabaseRole::Standby => {
+                    reasons::database_target_no_standby(name, to, &state.role)
+                }
+                Some(lag) if lag * 2 > whole_ms(store.max_loss.span()) => {
+                    reasons::database_target_behind(name, to, &lag, &store.max_loss)
+                }
+                Some(_) => return None,
+                None => {
+                    reasons::database_target_not_following(name, to, self.settings.other_plane(to)?)
+                }
+            };
+            Some(reasons::data_server_note(&why, &state.note))
         })
     }
 
@@ -159,8 +223,13 @@ impl Ledger {
     pub(crate) fn against_promotion(&self, switchover: &Switchover) -> Option<Reason> {
         let Switchover { group, to, handover, .. } = switchover;
         let (settings, _) = self.database(group)?;
-        let limit = if switchover.graceful() { MaxLoss::None } else { settings.max_loss };
-        self.against_loss(group, to, limit, handover.accepted_loss)
+        let loss = self.data_loss(group, to)?;
+        let is_allowed = if switchover.graceful() {
+            loss.is_within(MaxLoss::None)
+        } else {
+            loss.is_allowed(settings)
+        };
+        (!is_allowed && !loss.is_accepted(handover.accepted_loss)).then(|| describe(&loss, to))
     }
 
     /// Returns why a failover must not take over the fence of another switchover.
@@ -169,25 +238,41 @@ impl Ledger {
         group: &GroupName,
         to: &PlaneName,
     ) -> Option<Reason> {
-        self.against_loss(group, to, self.database(group)?.0.max_loss, None)
-    }
-
-    fn against_loss(
-        &self,
-        group: &GroupName,
-        to: &PlaneName,
-        limit: MaxLoss,
-        accepted: Option<AcceptedLoss>,
-    ) -> Option<Reason> {
         let loss = self.data_loss(group, to)?;
-        if loss.is_within(limit) || loss.is_accepted(accepted) {
-            return None;
-        }
-        Some(match loss.bound {
-            Some(bound) => reasons::database_may_lose(&to, &bound),
-            None => reasons::database_loss_unknown(&to),
-        })
+        (!loss.is_allowed(self.database(group)?.0)).then(|| describe(&loss, to))
     }
+}
+
+/// Describes a loss that is too large, by the store that has the worst.
+fn describe(loss: &DataLoss, to: &PlaneName) -> Reason {
+    let why = match loss.bound {
+        Some(bound) => reasons::database_may_lose(&to, &bound),
+        None => reasons::database_loss_unknown(&to),
+    };
+    match loss.stores.iter().find(|(_, it)| it.bound == loss.bound) {
+        Some((name, _)) => reasons::store_loss(name, &why),
+        None => why,
+    }
+}
+
+/// Returns the reported state of a further store, or without one, that of the first.
+fn state_of<'a>(
+    logged: &'a Logged<DatabaseReport>,
+    store: Option<&ServiceName>,
+) -> Option<&'a DatabaseState> {
+    store.map_or(Some(&logged.report.state), |name| logged.store(name))
+}
+
+/// Like `state_of`, for the standby's progress. The limit of the first store is its guarantee instead.
+fn progress_of(
+    logged: &Logged<ReplicationReport>,
+    store: Option<&ServiceName>,
+) -> Option<StoreProgress> {
+    let Some(name) = store else {
+        let ReplicationReport { history, position, lag_ms, age_ms, .. } = logged.report.clone();
+        return Some(StoreProgress { max_loss: MaxLoss::None, history, position, lag_ms, age_ms });
+    };
+    logged.progress(name).cloned()
 }
 
 /// Returns whether positions bound no loss. The primary's agent may have died before it heard of the
@@ -238,15 +323,22 @@ pub(super) fn was_never_promoted(
 }
 
 /// Returns whether `to` has reached the final position of the fenced plane.
-fn has_all(status: &DatabaseStatus, fence: &Fence, to: &PlaneName) -> bool {
+fn has_all(
+    status: &DatabaseStatus,
+    store: Option<&ServiceName>,
+    fence: &Fence,
+    to: &PlaneName,
+) -> bool {
     let after_fence = |plane| {
-        let report = &status.servers.get(plane)?.report;
+        let logged = status.servers.get(plane)?;
+        let report = &logged.report;
         let still = matches!(report.state.role, DatabaseRole::Stopped | DatabaseRole::Standby);
-        (still && report.fence == Some(fence.index)).then_some(&report.state)
+        state_of(logged, store).filter(|_| still && report.fence == Some(fence.index))
     };
     let (Some(source), Some(target)) = (after_fence(&fence.plane), after_fence(to)) else {
         return false;
     };
+    // The first store is promoted before the others, and the application starts after all.
     let reached = has_reached(source, target) || was_never_promoted(status, &fence.plane, to);
     fence.plane != *to && (reached || mutants::active(Mutant::M124FinalPositionIgnored))
 }

@@ -4,8 +4,8 @@ use std::collections::BTreeMap;
 use std::time::Duration;
 
 use biplane_model::{
-    Collect as _, Concern, ConcernKind, DatabaseState, GroupName, LedgerTime, PlaneName,
-    Promotions, WallTime,
+    Collect as _, Concern, ConcernKind, DatabaseState, EngineKind, GroupName, LedgerTime,
+    PlaneName, Promotions, ServiceName, WallTime,
 };
 use serde::{Deserialize, Serialize};
 
@@ -13,7 +13,10 @@ use super::kept::KeptGuarantee;
 use super::members::Claim;
 use super::order::GivenOrder;
 use super::promotions::UnreportedLease;
-use crate::lease::{Database, DatabaseEntry, DatabaseReport, Holder, ReplicationReport};
+use crate::lease::{
+    Database, DatabaseEntry, DatabaseReport, Holder, Rejoin, ReplicationReport, StoreProgress,
+    StoreReports,
+};
 use crate::ledger::Ledger;
 
 /// A report, with its author and the time at which it was logged.
@@ -23,6 +26,19 @@ pub struct Logged<T> {
     pub holder: Holder,
     pub at: LedgerTime,
     pub wall: WallTime,
+    /// What the same log entry says about each store. Since ruleset 14.
+    #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
+    pub stores: StoreReports,
+}
+
+impl<T> Logged<T> {
+    pub(crate) fn store(&self, name: &ServiceName) -> Option<&DatabaseState> {
+        Some(&self.stores.get(name)?.state)
+    }
+
+    pub(crate) fn progress(&self, name: &ServiceName) -> Option<&StoreProgress> {
+        self.stores.get(name)?.progress.as_ref()
+    }
 }
 
 /// The logged state of a group's database. Since ruleset 12.
@@ -102,6 +118,8 @@ impl Ledger {
             kept: status.kept.as_ref().and_then(KeptGuarantee::bound),
             promotions: status.promotions.clone(),
             catch_up: self.catching_up(group),
+            others: settings.others.clone(),
+            files_rejoin: settings.engine == EngineKind::Files && settings.rejoin == Rejoin::Auto,
         })
     }
 }

@@ -45,8 +45,8 @@ impl Ledger {
         of_servers.map(|it| it.to_string()).collect()
     }
 
-    /// Returns whether a switchover's target has the lease, and was last seen unpromoted or hangs. That
-    /// allows its fence. Only the reports after the fence allow the return.
+    /// Returns whether a switchover's target has the lease, and was last seen unpromoted, hangs, or could
+    /// give its writes back. That allows its fence. Only the reports after the fence allow the return.
     pub(crate) fn may_return(&self, switchover: &Switchover) -> bool {
         let Switchover { group, from, to, state, stuck_in, epoch, .. } = switchover;
         let (Some((_, status)), Some(lease), Some(epoch)) =
@@ -57,12 +57,16 @@ impl Ledger {
         let hangs = self.ruleset() >= ARBITER_SINCE
             && status.server(to).is_some_and(|it| it.role == DatabaseRole::Unresponsive)
             && status.last_primary.as_ref().is_some_and(|(last, _)| last == from);
+        // The stores have taken over, and the source follows them, but the application has not started.
+        let can_hand_back = self.starting_processes(switchover).is_some()
+            && status.last_primary.as_ref().is_some_and(|(last, _)| last == to)
+            && status.has_guarantee();
         self.ruleset() >= CONCERNS_SINCE
             && (*state == State::Activating || *stuck_in == Some(State::Activating))
             && lease.active() == Some((to, epoch))
             && lease.acting(to, epoch).1 == 0
             && self.routes().get(group).is_some_and(|route| route.plane == *from)
-            && (was_never_promoted(status, to, from) || hangs)
+            && (was_never_promoted(status, to, from) || hangs || can_hand_back)
             && self.primary_down(group, from).is_none()
     }
 

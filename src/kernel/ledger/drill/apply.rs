@@ -9,10 +9,11 @@ use biplane_model::{DrillId, Field, GroupName, LedgerTime, Reason, Reasons, Verd
 use super::command::{DrillCommand, DrillParams};
 use super::data::{first_row_within, judged_with_data, new_data};
 use super::fault::{FaultStep, end_of};
+use super::journey::new_journey;
 use super::next::{NextDrillStep, intent_of, next_of_drill};
-use super::state::DrillKey;
+use super::state::{DrillKey, FailedDrill};
 use super::status::rehearses;
-use crate::drill::{self, Drill, DrillKind, Event, State};
+use crate::drill::{self, Drill, DrillKind, Event, Journey, State};
 use crate::ledger::approval::apply::{close_request, unlink_request};
 use crate::ledger::arbiter::admit;
 use crate::ledger::author::shortened;
@@ -80,7 +81,8 @@ pub(super) fn begin_drill(
     let text = fault.iter().fold(text, |text, fault| text.with_detail(fault.reason(&home)));
     ledger.emit(entry, EventKind::Drill, Some(group.clone()), text);
     let data = new_data(ledger, &group, kind).filter(|_| obstacles.is_empty());
-    let writes_rows = data.is_some();
+    let journey = new_journey(ledger, &group, kind).filter(|_| obstacles.is_empty());
+    let writes_rows = data.is_some() || journey.is_some();
     let until = if writes_rows {
         Some(ledger.time + first_row_within(ledger, &group))
     } else if let Some(fault) = &fault {
@@ -114,6 +116,7 @@ pub(super) fn begin_drill(
         took_ms: None,
         verification: None,
         data,
+        journey,
         fault,
         verdict: None,
         why: Reason::default(),
@@ -190,6 +193,9 @@ pub(crate) fn end_drill(
     let stamp = ledger.stamp();
     let Some(drill) = ledger.drills().kept.get(&id).cloned() else { return };
     let (verdict, mut why) = judged_with_data(&drill, verdict, why);
+    if verdict == Verdict::Succeeded && drill.journey.as_ref().is_some_and(Journey::is_complete) {
+        why = reasons::journey_passed(&why);
+    }
     if drill.data.is_some() {
         ledger.routing.revise(entry.index);
     }
@@ -221,6 +227,15 @@ pub(crate) fn end_drill(
     if drill.kind.moves_users() && verdict == Verdict::Succeeded {
         note_drilled(ledger, &drill.group);
     }
+    // A drill that never began its move has found nothing out about the other plane.
+    if verdict == Verdict::Failed
+        && drill.away.is_some()
+        && ledger.ruleset() >= ARBITER_SINCE
+        && let Some(state) = ledger.groups.drill_mut(&drill.group, DrillKey(()))
+    {
+        *state.failed_drill =
+            Some(Arc::new(FailedDrill { id, plane: drill.to.clone(), why: why.clone() }));
+    }
     let group = Some(drill.group.clone());
     let text = if verdict == Verdict::Succeeded && drill.is_unverified() {
         reasons::drill_ended_unverified(&id, &why)
@@ -235,7 +250,7 @@ pub(crate) fn end_drill(
 pub(crate) fn note_drilled(ledger: &mut Ledger, group: &GroupName) {
     let wall = ledger.wall;
     if let Some(state) = ledger.groups.drill_mut(group, DrillKey(())) {
-        *state.drilled = Some(wall);
+        (*state.drilled, *state.failed_drill) = (Some(wall), None);
     }
 }
 
@@ -371,6 +386,7 @@ fn take_next(ledger: &mut Ledger, entry: &mut Entry, drill: &Drill, next: NextDr
             let until = deadline_of_leaving(ledger, &drill.group, drill.kind);
             ledger.drills.change(id, |drill| {
                 drill.until = until;
+                drill.journey.iter_mut().for_each(|it| it.started = Some(now));
                 if let Some(data) = &mut drill.data {
                     data.started = Some(now);
                     data.unchecked = data.rows.is_empty();

@@ -66,9 +66,12 @@ pub(super) fn new_row(ledger: &Ledger, drill: &Drill) -> Option<NextDrillStep> {
         .then(|| NextDrillStep::Data(DataStep::Written(plane.clone(), epoch, marks.clone())))
 }
 
-/// Returns the next step of a drill that waits for its first row.
+/// Returns the next step of a drill that waits for its first row, or for its journey.
 pub(super) fn next_of_preparing(ledger: &Ledger, drill: &Drill) -> Option<NextDrillStep> {
-    let data = drill.data.as_ref()?;
+    if ledger.due_call(drill).is_some() {
+        return None;
+    }
+    let Some(data) = &drill.data else { return Some(NextDrillStep::Leave) };
     let late = drill.until.is_some_and(|until| until <= ledger.time);
     // An agent does not report whether it has a `mark` hook, which is optional.
     if !data.rows.is_empty() || (late && uses_hooks(ledger, &drill.group)) {
@@ -97,13 +100,15 @@ pub(crate) fn awaited_row<'a>(ledger: &'a Ledger, drill: &Drill) -> Option<&'a P
     (!decided && !data.has_row(epoch)).then_some(plane)
 }
 
-/// Returns `next` once the present primary, which began to serve at `since`, has written its row.
+/// Returns `next` once the present primary, which began to serve at `since`, has written its row, and the
+/// journey has been made there.
 pub(super) fn after_row(
     ledger: &Ledger,
     drill: &Drill,
     since: LedgerTime,
     next: Option<NextDrillStep>,
 ) -> Option<NextDrillStep> {
+    let next = next.filter(|_| ledger.due_call(drill).is_none());
     let Some((plane, data)) = awaited_row(ledger, drill).zip(drill.data.as_ref()) else {
         return next;
     };

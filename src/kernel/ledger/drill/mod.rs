@@ -4,6 +4,7 @@ pub(super) mod apply;
 pub(super) mod command;
 pub(super) mod data;
 mod fault;
+pub(super) mod journey;
 pub(super) mod next;
 pub(super) mod obstacles;
 pub(super) mod relief;

@@ -2,7 +2,8 @@
 
 use std::sync::Arc;
 
-use biplane_model::{DrillId, LedgerTime, SwitchoverId};
+use biplane_model::{DrillId, LedgerTime, PlaneName, Reason, SwitchoverId};
+use serde::{Deserialize, Serialize};
 
 use crate::drill::{self, Drill, DrillFault, Event, State};
 use crate::ledger::kept::RecordHistory;
@@ -10,6 +11,15 @@ use crate::ledger::limits;
 use crate::ledger::store::store;
 
 pub type Drills = RecordHistory<DrillId, Drill>;
+
+/// A drill that failed after it had begun to move its group. It is kept until a later one passes.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct FailedDrill {
+    pub id: DrillId,
+    /// The plane that it tested.
+    pub plane: PlaneName,
+    pub why: Reason,
+}
 
 store! {
     /// Running and recent drills.

@@ -11,7 +11,8 @@ use biplane_model::{Epoch, GroupName, HolderName, HostName, PlaneName, reasons};
 use super::proof::FenceProof;
 use super::unreturned::{note_replaced, note_silent, unconfirmed_agents};
 use crate::lease::{
-    GroupLease, Holder, LeaseEntry, Proof, RegisteredHolder, Run, TenureError, Unwell,
+    GroupLease, Holder, LeaseEntry, ProcessReport, Proof, RegisteredHolder, Run, TenureError,
+    Unwell,
 };
 use crate::ledger::approval::apply::close_certifications;
 use crate::ledger::author::shortened;
@@ -20,7 +21,8 @@ use crate::ledger::database::apply::{
 };
 use crate::ledger::lease::state::LeaseStore;
 use crate::ledger::state::{Entry, Ledger};
-use crate::ledger::switchover::user_hold::release_users;
+use crate::ledger::switchover::planned_stop::note_processes;
+use crate::ledger::switchover::user_hold::release_if_started;
 use crate::ledger::{
     Applied, Cluster, DRILLS_SINCE, EventKind, KINDS_SINCE, Outcome, RefusalReason, Refused,
 };
@@ -42,14 +44,21 @@ impl Ledger {
             let exclusive = self.config().and_then(|config| config.groups.get(group)?.exclusive);
             let timeout = exclusive.map_or(Duration::ZERO, |exclusive| exclusive.timeout);
             let database = self.database_entry(group).map(Box::new);
-            (group.clone(), LeaseEntry { database, ..LeaseEntry::new(lease, timeout) })
+            (
+                group.clone(),
+                LeaseEntry {
+                    database,
+                    processes: self.process_order(group),
+                    ..LeaseEntry::new(lease, timeout)
+                },
+            )
         };
         self.tenures().iter().map(entry).collect()
     }
 }
 
 /// Applies `how` to a group's lease. Fails if the group has no lease, or if `how` refuses.
-pub(super) fn change_lease(
+pub(crate) fn change_lease(
     leases: &mut LeaseStore,
     entry: &mut Entry,
     group: &GroupName,
@@ -128,16 +137,17 @@ pub(crate) fn started(
     holder: &Holder,
     acts: BTreeMap<GroupName, (PlaneName, Epoch)>,
     unwell: BTreeMap<GroupName, Unwell>,
+    processes: BTreeMap<GroupName, ProcessReport>,
 ) -> Outcome {
-    let mut refused = Refusals::new();
+    let mut refused = note_processes(ledger, entry, holder, processes);
     for (group, (plane, epoch)) in acts {
         let registered = RegisteredHolder { plane, holder: holder.clone() };
         if let Err(why) =
             change_lease(&mut ledger.leases, entry, &group, |t| t.started(&registered, epoch))
         {
             refused.insert(group, why);
-        } else if ledger.tenure(&group).is_some_and(GroupLease::is_acting) {
-            release_users(ledger, entry, &group);
+        } else {
+            release_if_started(ledger, entry, &group);
         }
     }
     for (group, report) in unwell {

@@ -347,6 +347,7 @@ fn group(group: &Group) -> Value {
         needs,
         gateways,
         public_name,
+        no_fallback,
     } = group;
     let out_when = match out_when {
         OutWhen::AnyCritical => json!("any_critical"),
@@ -380,6 +381,7 @@ fn group(group: &Group) -> Value {
     put(&mut words, "team", team.as_ref().map(|name| json!(name)));
     put(&mut words, "needs", (!needs.is_empty()).then(|| json!(needs)));
     put(&mut words, "gateways", (!gateways.is_empty()).then(|| json!(gateways)));
+    put(&mut words, "fallback", no_fallback.then(|| json!(false)));
     put(&mut words, "public_name", public_name.as_ref().map(|it| json!(it.authority(true))));
     words
 }
@@ -421,8 +423,8 @@ fn when(when: &ScheduleSpec) -> Value {
 }
 
 fn hooks(hooks: &Hooks) -> Option<Value> {
-    let Hooks { before, after, wake, undo, replication: _ } = hooks;
-    if before.is_none() && after.is_none() && wake.is_none() {
+    let Hooks { before, after, wake, undo, journey, replication: _ } = hooks;
+    if before.is_none() && after.is_none() && wake.is_none() && journey.is_none() {
         return None;
     }
     let mut words = json!({});
@@ -437,6 +439,10 @@ fn hooks(hooks: &Hooks) -> Option<Value> {
     if let Some(HookProgram { program, timeout }) = undo {
         put(&mut words, "undo", Some(json!(program)));
         put(&mut words, "after_timeout", Some(span(*timeout)));
+    }
+    if let Some(HookProgram { program, timeout }) = journey {
+        put(&mut words, "journey", Some(json!(program)));
+        put(&mut words, "journey_timeout", Some(span(*timeout)));
     }
     if let Some(Wake { program: HookProgram { program, timeout }, within }) = wake {
         put(&mut words, "wake", Some(json!(program)));

@@ -153,6 +153,9 @@ pub struct Group {
     /// The name and port at which users expect TLS. Since ruleset 14.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub public_name: Option<Endpoint>,
+    /// Whether no request may reach the standby without a move (`fallback = false`). Since ruleset 14.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub no_fallback: bool,
 }
 
 impl Group {

@@ -140,24 +140,35 @@ fn ended_databases(change: &Succession<'_>) -> Vec<String> {
     let mut lines = Vec::new();
     for (group, was) in &change.old.groups {
         let Some(was) = &was.database else { continue };
-        let name = &was.name;
         let heir = change.new.groups.iter().find(|(is, _)| change.earlier(is) == Some(group));
         let Some(is) = heir.and_then(|(_, is)| is.database.as_ref()) else {
             lines.push(format!(
-                "database {name} of group {group}: its agents stop the primary; no data is deleted"
+                "database {} of group {group}: its agents stop the primary; no data is deleted",
+                was.name
             ));
             continue;
         };
-        if was.max_loss < is.max_loss {
-            lines.push(format!(
-                "the limit on what database {name} loses in a failover: it rises from {} to {} (`max_loss`)",
-                was.max_loss, is.max_loss
-            ));
-        }
-        if was.rejoin == Rejoin::Ask && is.rejoin == Rejoin::Auto {
-            lines.push(format!(
-                "the approval before an old primary of database {name} discards transactions (`rejoin`)"
-            ));
+        for (place, (name, old)) in was.stores().enumerate() {
+            let renamed = || is.stores().next().filter(|_| place == 0);
+            let Some((_, new)) = is.stores().find(|(it, _)| *it == name).or_else(renamed) else {
+                lines.push(format!("database {name} of group {group}: a move no longer waits for it; no data is deleted"));
+                continue;
+            };
+            if old.max_loss < new.max_loss {
+                lines.push(format!(
+                    "the limit on what database {name} loses in a failover: it rises from {} to {} (`max_loss`)",
+                    old.max_loss, new.max_loss
+                ));
+            }
+            // Files are set aside, and not discarded.
+            if old.rejoin == Rejoin::Ask
+                && new.rejoin == Rejoin::Auto
+                && new.engine != biplane_model::EngineKind::Files
+            {
+                lines.push(format!(
+                    "the approval before an old primary of database {name} discards transactions (`rejoin`)"
+                ));
+            }
         }
     }
     lines

@@ -181,6 +181,7 @@ fields! {
         needs: since(ARBITER_SINCE, !needs.is_empty()),
         gateways: since(ARBITER_SINCE, !gateways.is_empty()),
         public_name: since(ARBITER_SINCE, public_name.is_some()),
+        no_fallback: since(ARBITER_SINCE, *no_fallback),
     }
     Policy {
         mode: mode.ruleset(),
@@ -227,6 +228,7 @@ fields! {
         replication: replication.ruleset(),
         wake: wake.ruleset(),
         undo: since(ARBITER_SINCE, undo.is_some()),
+        journey: since(ARBITER_SINCE, journey.is_some()),
     }
     HookProgram {
         program: LEASES_SINCE,
@@ -265,6 +267,7 @@ fields! {
         rejoin: rejoin.ruleset(),
         within: ORIGINAL,
         peer: ORIGINAL,
+        others: since(ARBITER_SINCE, !others.is_empty()),
     }
 
     ZoneSettings {
@@ -383,7 +386,7 @@ variants! {
     StickyKey { Cookie | Header => SPLITS_SINCE, }
     Enforcement { Cooperative | Bounded | Strong => ORIGINAL, }
     DrillKind { Switch | Outage | Controllers | DryRun => ORIGINAL, Errors | Delay => USERS_SINCE, }
-    EngineKind { Postgresql | Mysql | Patroni | Hooks => ORIGINAL, }
+    EngineKind { Postgresql | Mysql | Patroni | Hooks => ORIGINAL, Files => ARBITER_SINCE, }
     MaxLoss { None | AtMost => ORIGINAL, }
     Rejoin { Ask | Auto => ORIGINAL, }
     CutOff { ServeStale | Servfail => ORIGINAL, }

@@ -14,7 +14,7 @@ use super::kept::SwitchoverKey;
 use super::last_move::keep_last_move;
 use super::passed_over::passed_over_by;
 use super::step::Transition;
-use super::user_hold::release_users;
+use super::user_hold::{pass_hold_on, release_users};
 use super::wake::wake_for_switchover;
 use crate::ledger::approval::apply::{close_request_on_switchover, end_proposals};
 use crate::ledger::arbiter::steps::{check_holds, check_resume};
@@ -270,6 +270,10 @@ pub(super) fn take_step(
         Event::RetryActivating if state == State::Undoing => {
             return Err(RefusalReason::NotNow(state));
         }
+        // A pause would leave the processes stopped, and users waiting.
+        Event::Pause if switchover.has_stopped_processes() => {
+            return Err(RefusalReason::NotNow(State::Fencing));
+        }
         Event::Resume => check_resume(ledger, &switchover)?,
         Event::Precheck
         | Event::Pause
@@ -288,6 +292,9 @@ pub(super) fn take_step(
     record_step(ledger, &switchover, event, entry.term);
     if ledger.catching_up(group) != catching_up || switchover.handover.held_users.is_some() {
         ledger.routing.revise(entry.index);
+    }
+    if let Some(held) = switchover.handover.held_users.filter(|_| event == Event::Route) {
+        pass_hold_on(ledger, entry, group, held);
     }
     if event == Event::Resume {
         wake_for_switchover(ledger, entry, id);

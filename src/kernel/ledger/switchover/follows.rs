@@ -6,12 +6,12 @@
 
 use std::sync::Arc;
 
-use biplane_model::{Field, GroupName, PlaneName, Reason, reasons};
+use biplane_model::{Field, GroupName, PlaneName, Reason, reasons, whole_ms};
 
 use super::apply::begin_switchover;
 use crate::ledger::arbiter::admit;
 use crate::ledger::state::{Entry, Ledger};
-use crate::ledger::{Evidence, RefusalReason};
+use crate::ledger::{ARBITER_SINCE, AlarmKind, Evidence, RefusalReason};
 use crate::policy::Hold;
 use crate::switchover::{FOLLOWS, Origin, State, Switchover};
 
@@ -70,9 +70,46 @@ impl Ledger {
         let not_up = |(group, _): &(GroupName, GroupName)| {
             let health = self.sum(group, plane, Evidence::Reports);
             let why = || reasons::hold_follower_not_up(group, to, &health.reason());
-            (!health.good()).then(|| Hold::FollowerNotUp(why()))
+            (!health.good())
+                .then(why)
+                .or_else(|| self.follower_lag(group, to))
+                .map(Hold::FollowerNotUp)
         };
         self.settings.followers().iter().filter(|(_, it)| it == leader).filter_map(not_up).collect()
+    }
+
+    /// Describes a follower whose data would keep it from starting on `to`, after its leader has left it behind.
+    fn follower_lag(&self, group: &GroupName, to: &PlaneName) -> Option<Reason> {
+        let hook = self
+            .settings
+            .group(group)
+            .filter(|_| self.ruleset() >= ARBITER_SINCE)?
+            .hooks
+            .replication
+            .as_ref()?;
+        let lag = self
+            .known_lag(group)
+            .filter(|it| it.plane == *to && it.lag_ms > whole_ms(hook.max_lag));
+        let alarm = || {
+            Some(self.alarms_kept().about(AlarmKind::Lag, group.as_str())?.condition.text.clone())
+        };
+        let why = lag
+            .map(|it| reasons::lag_blocks_fence(to, &it.lag_ms, &hook.max_lag))
+            .or_else(alarm)?;
+        Some(reasons::application_follower_lags(group, &why))
+    }
+
+    /// Returns the switchovers by which the followers of a planned move go with it. They are part of its result.
+    pub(crate) fn moves_of_followers<'a>(
+        &'a self,
+        leader: &'a Switchover,
+    ) -> impl Iterator<Item = &'a Arc<Switchover>> {
+        let followers = self
+            .followers_of(&leader.group)
+            .filter(|_| self.ruleset() >= ARBITER_SINCE && leader.graceful());
+        followers
+            .filter_map(|it| self.last_switchover(it))
+            .filter(|it| it.id > leader.id && it.to == leader.to)
     }
 
     /// Returns the followers that cannot start to move to their leader, each with an alarm's text.

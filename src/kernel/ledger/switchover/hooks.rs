@@ -124,7 +124,7 @@ fn takes_receipt(
         }
         Hook::After => state == State::Done && switchover.handover.owes_after,
         Hook::Undo => switchover.is_undo_due(),
-        Hook::Wake => false,
+        Hook::Wake | Hook::Journey => false,
     };
     if in_place { Ok(()) } else { Err(RefusalReason::NotNow(state)) }
 }

@@ -13,6 +13,7 @@ pub(super) mod kept;
 pub(super) mod last_move;
 pub(super) mod operator;
 pub(super) mod passed_over;
+pub(super) mod planned_stop;
 pub(super) mod propose;
 pub(super) mod public_endpoint;
 pub(super) mod ratify;

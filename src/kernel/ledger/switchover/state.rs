@@ -38,18 +38,15 @@ impl SwitchoverStore {
         self.change(id, |s| (s.impact.verification, s.outcome) = (Some(Arc::new(found)), outcome));
     }
 
-    /// Records how many transactions only the old primary had, and where they were saved.
-    pub(crate) fn note_transactions_lost(
+    /// Records how many transactions or files only the old primary of `store` had, and where they were saved.
+    pub(crate) fn note_fork(
         &mut self,
         id: SwitchoverId,
+        store: &biplane_model::ServiceName,
         count: u64,
         saved: Option<String>,
     ) {
-        self.change(id, |s| {
-            let data = s.handover.data.get_or_insert_default();
-            data.transactions = Some(count);
-            data.saved = saved;
-        });
+        self.change(id, |s| s.handover.data.get_or_insert_default().count(store, count, saved));
     }
 
     /// Marks the switchover that ends a drill's shift as part of that drill.

@@ -2,11 +2,13 @@
 
 use std::collections::BTreeMap;
 
-use biplane_model::{GroupName, SwitchoverId, UserHold, whole_ms};
+use biplane_model::{EngineKind, GroupName, SwitchoverId, UserHold, whole_ms};
 
+use super::follows::follow_leaders;
+use crate::lease::{GroupLease, ProcessReport, ProcessState};
 use crate::ledger::state::Entry;
 use crate::ledger::{Applied, Ledger, Withdrawal, limits};
-use crate::switchover::{HeldUsers, HoldStage, State, Switchover};
+use crate::switchover::{HeldUsers, HoldStage, State, Step, Switchover};
 
 impl Ledger {
     /// Returns the groups whose users begin to wait at this stage of a move of `moving`.
@@ -15,8 +17,10 @@ impl Ledger {
         moving: &'a GroupName,
         stage: HoldStage,
     ) -> Vec<&'a GroupName> {
-        if stage == HoldStage::Own {
-            return vec![moving];
+        match stage {
+            HoldStage::Dependents => {}
+            HoldStage::Own => return vec![moving],
+            HoldStage::Stop => return Vec::new(),
         }
         let groups = self.config().into_iter().flat_map(|config| &config.groups);
         groups.filter(|(_, it)| it.needed().any(|it| it == moving)).map(|(name, _)| name).collect()
@@ -34,10 +38,11 @@ impl Ledger {
     /// the earliest, so that a later one does not extend it.
     pub fn holds_for_moves(&self) -> BTreeMap<&GroupName, UserHold> {
         let mut holds = BTreeMap::new();
-        for (switchover, HeldUsers { index, stage }) in self.holding_users() {
+        for (switchover, HeldUsers { index, stage, is_long }) in self.holding_users() {
+            let longest = if is_long { limits::USERS_HELD_FOR_RESTART } else { limits::USERS_HELD };
             let stages = HoldStage::ALL.into_iter().filter(|it| *it <= stage);
             for group in stages.flat_map(|it| self.held_at(&switchover.group, it)) {
-                let new = UserHold { id: index, after_ms: 0, for_ms: whole_ms(limits::USERS_HELD) };
+                let new = UserHold { id: index, after_ms: 0, for_ms: whole_ms(longest) };
                 let known = holds.entry(group).or_insert(new);
                 known.id = known.id.min(index);
             }
@@ -71,9 +76,57 @@ pub(crate) fn hold_users(
         return;
     }
     let index = before.map_or(entry.index, |it| it.index);
-    ledger.switchovers.change(id, |it| it.handover.held_users = Some(HeldUsers { index, stage }));
+    let group = &switchover.group;
+    let copies_files = ledger
+        .database(group)
+        .is_some_and(|(it, _)| it.stores().any(|(_, it)| it.engine == EngineKind::Files));
+    let is_long = copies_files || ledger.processes_stopped_by(group).next().is_some();
+    let (at, wall) = (ledger.time, ledger.wall);
+    ledger.switchovers.change(id, |it| {
+        it.handover.held_users = Some(HeldUsers { index, stage, is_long });
+        if stage == HoldStage::Stop {
+            it.note(Step::Stopping.as_str(), at, wall, entry.term);
+        }
+    });
     ledger.routing.revise(entry.index);
     entry.applied.push(Applied::Switchover(id));
+}
+
+/// Lets the users of a group's exclusive followers wait on, while those start on its new plane.
+pub(super) fn pass_hold_on(
+    ledger: &mut Ledger,
+    entry: &mut Entry,
+    leader: &GroupName,
+    held: HeldUsers,
+) {
+    follow_leaders(ledger, entry);
+    let moves = ledger.followers_of(leader).filter(|it| ledger.tenure(it).is_some());
+    let moves =
+        moves.filter_map(|it| ledger.last_switchover(it)).filter(|it| it.id.index == entry.index);
+    let held = HeldUsers { stage: held.stage.max(HoldStage::Own), ..held };
+    for id in moves.map(|it| it.id).collect::<Vec<_>>() {
+        ledger.switchovers.change(id, |it| it.handover.held_users = Some(held));
+    }
+}
+
+/// Ends the hold of an undone move of this group or of its leader, once all that it has stopped runs again.
+pub(crate) fn release_if_started(ledger: &mut Ledger, entry: &mut Entry, group: &GroupName) {
+    for moved in [Some(group.clone()), ledger.leader_of(group).cloned()].into_iter().flatten() {
+        let Some(held) = ledger.last_switchover(&moved).and_then(|it| it.handover.held_users)
+        else {
+            continue;
+        };
+        // Users gain nothing from waiting for a start that has failed.
+        let has_tried = |(_, it): (_, &ProcessReport)| {
+            it.answers == Some(held.index)
+                && matches!(it.state, ProcessState::Running | ProcessState::StartFailed)
+        };
+        if ledger.tenure(&moved).is_some_and(GroupLease::is_acting)
+            && (held.stage < HoldStage::Stop || ledger.processes_stopped_by(&moved).all(has_tried))
+        {
+            release_users(ledger, entry, &moved);
+        }
+    }
 }
 
 /// Ends the hold that the group's undone move has left for the start of its source.

@@ -141,6 +141,7 @@ fn shop(mode: Mode, web: ServiceName) -> Group {
         needs: Vec::new(),
         gateways: BTreeMap::new(),
         public_name: None,
+        no_fallback: false,
     }
 }
 

@@ -38,6 +38,7 @@ pub(super) fn settings(services: &[&str]) -> Group {
         needs: Vec::new(),
         gateways: BTreeMap::new(),
         public_name: None,
+        no_fallback: false,
     }
 }
 

@@ -8,6 +8,7 @@
 mod access;
 mod alarm;
 mod api;
+mod application;
 mod approval;
 mod comparison;
 mod data;
@@ -42,6 +43,7 @@ mod wake;
 pub use access::*;
 pub use alarm::*;
 pub use api::*;
+pub use application::*;
 pub use approval::*;
 pub use comparison::*;
 pub use data::*;
@@ -79,6 +81,7 @@ pub(super) const FILES: &[&[Entry]] = &[
     access::ENTRIES,
     alarm::ENTRIES,
     api::ENTRIES,
+    application::ENTRIES,
     approval::ENTRIES,
     comparison::ENTRIES,
     data::ENTRIES,

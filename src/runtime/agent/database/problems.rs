@@ -1,17 +1,18 @@
 //! Finds where `agent.toml` and the cluster file disagree about a group's database.
 
 use biplane_database::EngineSettings;
-use biplane_kernel::lease::LeaseEntry;
-use biplane_model::{EngineKind, GroupName, MaxLoss};
+use biplane_kernel::lease::{LeaseEntry, Store};
+use biplane_model::{EngineKind, GroupName, MaxLoss, ServiceName};
 
-use crate::config::AgentSettings;
+use crate::config::{AgentFile, StoreEngine};
 
 /// Returns the disagreement about `group`, with advice, if there is one.
 pub(in crate::agent) fn mismatch(
-    settings: &AgentSettings,
+    file: &AgentFile,
     group: &GroupName,
     entry: &LeaseEntry,
 ) -> Option<String> {
+    let settings = &file.settings;
     let own = settings.databases.get(group);
     let engine = own.map(|it| it.engine.as_ref().map_or(EngineKind::Hooks, EngineSettings::kind));
     let Some(cluster) = entry.database.as_deref() else {
@@ -25,7 +26,14 @@ pub(in crate::agent) fn mismatch(
         EngineKind::Hooks => format!("write [groups.{group}] with the hooks `state` and `follow`"),
         _ => format!("write [databases.{name}] with engine = \"{wanted}\""),
     };
-    let can_wait = settings.groups.get(group).is_some_and(|hooks| !hooks.synchronous.is_empty());
+    let stores = file.stores.get(group).map(Vec::as_slice).unwrap_or_default();
+    let can_wait = match stores.first().map(|it| &it.engine) {
+        Some(StoreEngine::Hooks(hooks)) => !hooks.synchronous.is_empty(),
+        _ => settings.groups.get(group).is_some_and(|hooks| !hooks.synchronous.is_empty()),
+    };
+    let is_missing = |(name, store): &(&ServiceName, &Store)| {
+        !stores.iter().any(|it| it.name == **name && it.engine.kind() == store.engine)
+    };
     match engine {
         None => Some(format!(
             "the cluster file has the database {name} in group {group}, but agent.toml has none: {advice}"
@@ -40,6 +48,11 @@ pub(in crate::agent) fn mismatch(
         Some(EngineKind::Hooks) if cluster.max_loss == MaxLoss::None && !can_wait => Some(format!(
             "{name} has max_loss = \"none\", which needs the hook `synchronous`: add it to [groups.{group}] in agent.toml, or allow some loss"
         )),
-        Some(_) => None,
+        Some(_) if !stores.is_empty() && stores[0].name != *name => Some(format!(
+            "the first store of group {group} is {name} in the cluster file, but {} in agent.toml: use the same names in both", stores[0].name
+        )),
+        Some(_) => cluster.others.iter().find(is_missing).map(|(name, store)| format!(
+            "the cluster file has the store {name} in group {group}, but agent.toml does not: write [databases.{name}] with engine = \"{}\" and group = \"{group}\"", store.engine.as_str()
+        )),
     }
 }

@@ -7,7 +7,7 @@ use std::sync::{Arc, Mutex};
 
 use biplane_io::agent::query_hook;
 use biplane_kernel::lease::{Agent, AgentInput, HookKind};
-use biplane_model::{DatabaseRole, DatabaseState, Epoch, LocalFacts};
+use biplane_model::{DatabaseRole, DatabaseState, Epoch, GroupName, LocalFacts};
 use futures_util::FutureExt as _;
 use tokio::sync::mpsc;
 use tokio::time::{sleep, timeout};
@@ -84,7 +84,7 @@ impl Database {
             match &self.engine {
                 Some(engine) => Ok(engine.state().await),
                 None => {
-                    let order = self.order(HookKind::State, None, STATE_TIMEOUT);
+                    let order = query_order(&self.group, HookKind::State, None, STATE_TIMEOUT);
                     parse_state(&self.query(&order, None).await?)
                 }
             }
@@ -139,13 +139,8 @@ impl Database {
         if let Some(engine) = &self.engine {
             return engine.mark(drill, epoch).await.map_err(|error| error.0);
         }
-        let order = self.order(HookKind::Mark, Some(epoch), MARK_TIMEOUT);
+        let order = query_order(&self.group, HookKind::Mark, Some(epoch), MARK_TIMEOUT);
         parse_marks(&self.query(&order, Some(("BIPLANE_DRILL", drill.to_owned()))).await?)
-    }
-
-    fn order(&self, hook: HookKind, epoch: Option<Epoch>, time: std::time::Duration) -> HookOrder {
-        let reason = if hook == HookKind::Mark { "a drill runs" } else { "its state is read" };
-        HookOrder { group: self.group.clone(), hook, epoch, reason, by: Clock.now() + time }
     }
 
     async fn query(
@@ -155,17 +150,27 @@ impl Database {
     ) -> Result<String, String> {
         let mut environment = self.hooks.environment(order);
         environment.extend(self.environment().into_iter().chain(argument));
-        query_hook(self.hooks.program(&self.group, order.hook), &environment).await
+        query_hook(&self.hooks.program(&self.group, order.hook), &environment).await
     }
 }
 
-fn parse_state(printed: &str) -> Result<DatabaseState, String> {
+pub(super) fn query_order(
+    group: &GroupName,
+    hook: HookKind,
+    epoch: Option<Epoch>,
+    time: std::time::Duration,
+) -> HookOrder {
+    let reason = if hook == HookKind::Mark { "a drill runs" } else { "its state is read" };
+    HookOrder { group: group.clone(), hook, epoch, reason, by: Clock.now() + time }
+}
+
+pub(super) fn parse_state(printed: &str) -> Result<DatabaseState, String> {
     serde_json::from_str(printed).map_err(|error| {
         format!("the hook must print JSON such as {{\"role\":\"stopped\"}}: {error}")
     })
 }
 
-fn parse_marks(printed: &str) -> Result<BTreeSet<Epoch>, String> {
+pub(super) fn parse_marks(printed: &str) -> Result<BTreeSet<Epoch>, String> {
     let lines = printed.lines().map(str::trim).filter(|line| !line.is_empty());
     let why = "the hook `mark` must print one epoch on each line, and nothing else";
     lines.map(|line| line.parse().map_err(|_| why.to_owned())).collect()

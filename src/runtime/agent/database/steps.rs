@@ -67,7 +67,11 @@ impl Database {
 
     /// Returns whether the engine or a hook implements this step.
     pub(super) fn can(&self, hook: HookKind) -> bool {
-        self.engine.is_some() || !self.hooks.program(&self.group, hook).is_empty()
+        match &self.stores {
+            // It falls back on the fence of a store that has no clean stop.
+            Some(stores) => hook == HookKind::Deactivate || stores.can(hook),
+            None => self.engine.is_some() || self.hooks.has(&self.group, hook),
+        }
     }
 
     /// Returns whether a fence would stop a server. It must not delay that fence, so it does not ask the server.
@@ -88,7 +92,7 @@ impl Database {
         });
     }
 
-    fn is_adopted(&self) -> bool {
+    pub(super) fn is_adopted(&self) -> bool {
         self.cluster().is_some_and(|database| database.adopted) || self.files.is_adopted()
     }
 
@@ -163,6 +167,7 @@ impl Database {
     ) -> Result<(), String> {
         let discard = self.cluster().and_then(|database| database.discard);
         if let Some(engine) = &self.engine {
+            self.stores.iter().for_each(|it| it.begin(&order));
             let step = self.engine_step(engine.as_ref(), order.hook, extent, discard.as_deref());
             // The state machine waits for the end of every step, even after a panic.
             let ended = kill.run_until_cancelled(AssertUnwindSafe(step).catch_unwind()).await;
@@ -180,12 +185,7 @@ impl Database {
             HookKind::Asynchronous => Some(("BIPLANE_SYNCHRONOUS", "off".to_owned())),
             _ => None,
         });
-        let end = self.hooks.execute(order, environment, kill.clone()).await;
-        match end.said.lines().next_back() {
-            _ if end.well => Ok(()),
-            Some(last) => Err(format!("{last} ({})", end.how)),
-            None => Err(end.how),
-        }
+        self.hooks.execute(order, environment, kill.clone()).await.into_result()
     }
 
     /// Logs the result of a step. If `lasting`, a failure is kept for the state's note, and is not
@@ -227,7 +227,11 @@ impl Database {
             HookKind::Follow => self.obey_and_follow(engine, &self.topology()?, discard).await,
             HookKind::Synchronous => engine.set_synchronous(true).await,
             HookKind::Asynchronous => engine.set_synchronous(false).await,
-            HookKind::Check | HookKind::State | HookKind::Mark => {
+            HookKind::Check
+            | HookKind::State
+            | HookKind::Mark
+            | HookKind::Start
+            | HookKind::Stop => {
                 Err(EngineError(format!("an engine has no step `{}`", hook.as_str())))
             }
         }

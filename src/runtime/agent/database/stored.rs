@@ -19,6 +19,7 @@ impl Database {
     pub(in crate::agent) fn setup(&self, key: String, knows_epochs: bool) -> DatabaseSetup {
         if !knows_epochs {
             self.entry.send_replace(None);
+            self.stores.iter().for_each(|it| it.pass_entry_on());
             if !self.has_lease() {
                 self.forget_adoption();
             }

@@ -37,8 +37,11 @@ impl Database {
 
     pub(super) fn topology(&self) -> Result<Topology, NoTopology> {
         let topology = self.topology_as_written().ok_or(NoTopology::Missing)?;
-        self.secret_hosts.check(&topology.own.endpoint())?;
-        self.secret_hosts.check(&topology.other.endpoint())?;
+        // Files go only to a host that has their key.
+        if self.kind != EngineKind::Files {
+            self.secret_hosts.check(&topology.own.endpoint())?;
+            self.secret_hosts.check(&topology.other.endpoint())?;
+        }
         Ok(topology)
     }
 
@@ -46,7 +49,7 @@ impl Database {
     /// address. Patroni's does: it first makes the site a standby of the other one.
     pub(super) fn topology_for_activation(&self) -> Result<Topology, NoTopology> {
         match self.kind {
-            EngineKind::Postgresql | EngineKind::Mysql => {
+            EngineKind::Postgresql | EngineKind::Mysql | EngineKind::Files => {
                 self.topology_as_written().ok_or(NoTopology::Missing)
             }
             EngineKind::Patroni | EngineKind::Hooks => self.topology(),
@@ -84,7 +87,7 @@ mod tests {
     use crate::config::parse_agent;
 
     /// Returns the database of an agent on `east` that lists only 192.0.2.0/24.
-    fn database(other: &str) -> Arc<Database> {
+    fn database(other: &str) -> Database {
         let dir = tempfile::tempdir().unwrap();
         let text = "name = 'a'\nplane = 'east'\ncontrollers = ['192.0.2.1:7400']\nca = 'ca'\n\
                     token = 't'\ndata_dir = 'd'\nsecret_hosts = ['192.0.2.0/24']\n\
@@ -92,7 +95,9 @@ mod tests {
                     login = { user = 'biplane', password = { file = 'password' } }";
         let settings = Arc::new(parse_agent(&dir.path().join("agent.toml"), text).unwrap());
         let hooks = Arc::new(HookRunner::unrecorded(Arc::clone(&settings)));
-        let (_, database) = super::super::open(&settings, &hooks).pop_first().unwrap();
+        let file = crate::config::AgentSettings::clone(&settings).into();
+        let database =
+            Database::open(&file, settings.groups.keys().next().unwrap(), &hooks, None).unwrap();
         let entry = json!({
             "epoch": "1.1", "length_ms": 4000, "stop_ms": 1000, "renew_ms": 500,
             "database": {

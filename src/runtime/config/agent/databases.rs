@@ -1,14 +1,14 @@
-//! Parses `[databases]` in `agent.toml`: the servers that a built-in engine controls.
+//! Parses `[databases]` in `agent.toml`: the stores of its groups.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::path::Path;
 
-use biplane_config::cluster::{named_sections, read_engine};
+use biplane_config::cluster::{named_sections, read_engine, store_rank};
 use biplane_config::reader::{Section, path};
 use biplane_database::{EngineSettings, Login, Tls};
 use biplane_model::{EngineKind, GroupName, ServiceName};
 
-use super::{Hooks, mysql, patroni, postgresql};
+use super::{Hooks, files, mysql, patroni, postgresql};
 use crate::config::files::path_or_none;
 
 /// The database of one of the agent's groups.
@@ -20,63 +20,145 @@ pub struct AgentDatabase {
     pub engine: Option<EngineSettings>,
 }
 
-/// Returns the databases of the groups that have a `state` hook, and those in `[databases]`. Adds
-/// each of the latter to `groups`, without hooks.
+/// One table of `[databases]`.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub(crate) struct StoreSettings {
+    pub(crate) name: ServiceName,
+    pub(crate) engine: StoreEngine,
+}
+
+#[derive(Clone, Debug, PartialEq, Eq)]
+#[expect(clippy::large_enum_variant, reason = "a file has a few, and is read once")]
+pub(crate) enum StoreEngine {
+    BuiltIn(EngineSettings),
+    Hooks(Hooks),
+}
+
+impl StoreEngine {
+    pub(crate) const fn kind(&self) -> EngineKind {
+        match self {
+            Self::BuiltIn(settings) => settings.kind(),
+            Self::Hooks(_) => EngineKind::Hooks,
+        }
+    }
+
+    /// Returns the directories that replication writes to.
+    fn directories(&self) -> Vec<&Path> {
+        match self {
+            Self::BuiltIn(EngineSettings::Files(it)) => {
+                it.paths.iter().map(|it| it.path.as_path()).collect()
+            }
+            Self::BuiltIn(EngineSettings::Postgresql(it)) => vec![&it.data_dir],
+            Self::BuiltIn(_) | Self::Hooks(_) => Vec::new(),
+        }
+    }
+}
+
+type Stores = BTreeMap<GroupName, Vec<StoreSettings>>;
+
+/// Returns each group's first store, and all stores of the groups that have more than one built-in server. A
+/// group with a `state` hook has one too. Adds the groups that only `[databases]` names to `groups`.
 pub(super) fn read(
     file: &Path,
     top: &Section<'_>,
     groups: &mut BTreeMap<GroupName, Hooks>,
-) -> BTreeMap<GroupName, AgentDatabase> {
-    let mut databases = BTreeMap::new();
+    data_dir: Option<&Path>,
+) -> (BTreeMap<GroupName, AgentDatabase>, Stores) {
+    let (mut databases, mut stores) = (BTreeMap::new(), Stores::new());
     for (group, _) in groups.iter().filter(|(_, hooks)| !hooks.state.is_empty()) {
         if let Ok(name) = ServiceName::new(group.as_str()) {
             databases.insert(group.clone(), AgentDatabase { name, engine: None });
         }
     }
+    let with_hooks = BTreeSet::from_iter(groups.keys().cloned());
     for (name, section) in named_sections(top, "databases", ServiceName::new) {
         let group = section.parsed_or_none("group", "the name of a group", GroupName::new);
         let engine = read_settings(file, &section);
         let Some(group) = group.or_else(|| GroupName::new(name.value.as_str()).ok()) else {
             continue;
         };
-        if groups.contains_key(&group) {
-            let what = format!("group `{group}` has hooks or another database in this file");
-            let write = format!(
-                "keep one table for the group; give an application its own group, with follows = \"{group}\" in the cluster file"
-            );
-            section.fault(&section.place_of("group"), "group", what, &write);
+        let refuse = |what: String, write: &str| {
+            section.fault(&section.place_of("group"), "group", what, write)
+        };
+        if databases.contains_key(&group) {
+            let write =
+                "move those hooks to their own table in [databases], with engine = \"hooks\"";
+            refuse(format!("the hooks of [groups.{group}] run a database already"), write);
             continue;
         }
-        groups.insert(group.clone(), Hooks::default());
-        if engine.is_some() {
-            databases.insert(group, AgentDatabase { name: name.value, engine });
+        groups.entry(group.clone()).or_default();
+        let Some(engine) = engine else { continue };
+        if engine.kind() == EngineKind::Patroni && with_hooks.contains(&group) {
+            let write = format!(
+                "give the application its own group, with follows = \"{group}\" in the cluster file"
+            );
+            refuse(
+                format!(
+                    "group `{group}` has processes, and Patroni may choose another host for the primary"
+                ),
+                &write,
+            );
         }
+        let taken =
+            stores.values().flatten().flat_map(|it| it.engine.directories()).chain(data_dir);
+        if let Some(other) = taken
+            .into_iter()
+            .find(|other| engine.directories().iter().any(|it| files::overlaps(it, other)))
+            && (engine.kind() == EngineKind::Files || Some(other) != data_dir)
+        {
+            let what = format!("has a directory that overlaps with {}", other.display());
+            section.fault(
+                &section.place,
+                "",
+                what,
+                "keep copied files apart from databases, from other stores and from `data_dir`",
+            );
+        }
+        stores.entry(group).or_default().push(StoreSettings { name: name.value, engine });
     }
-    databases
+    stores.retain(|group, all| {
+        all.sort_by_key(|it| (store_rank(it.engine.kind()), it.name.clone()));
+        let engine = match &all[0].engine {
+            StoreEngine::BuiltIn(settings) => Some(settings.clone()),
+            StoreEngine::Hooks(_) => None,
+        };
+        databases.insert(group.clone(), AgentDatabase { name: all[0].name.clone(), engine });
+        all.len() > 1 || matches!(all[0].engine.kind(), EngineKind::Files | EngineKind::Hooks)
+    });
+    (databases, stores)
 }
 
 /// Reads the engine and its keys. After a misspelt engine, no key is reported as unknown.
-fn read_settings(file: &Path, section: &Section<'_>) -> Option<EngineSettings> {
-    let login = read_login(file, section);
+fn read_settings(file: &Path, section: &Section<'_>) -> Option<StoreEngine> {
+    let login = || read_login(file, section);
     let settings = match read_engine(section) {
         Some(EngineKind::Postgresql) => {
-            postgresql::read(file, section, login).map(EngineSettings::Postgresql)
+            postgresql::read(file, section, login()).map(EngineSettings::Postgresql)
         }
-        Some(EngineKind::Mysql) => mysql::read(file, section, login).map(EngineSettings::Mysql),
+        Some(EngineKind::Mysql) => mysql::read(file, section, login()).map(EngineSettings::Mysql),
         Some(EngineKind::Patroni) => {
-            patroni::read(file, section, login).map(EngineSettings::Patroni)
+            patroni::read(file, section, login()).map(EngineSettings::Patroni)
         }
-        None if section.has("engine") => return None,
-        None => None,
+        Some(EngineKind::Files) => files::read(file, section).map(EngineSettings::Files),
         Some(EngineKind::Hooks) => {
-            let what = "a database with your own hooks has no table here".to_owned();
-            let write = "write [groups.NAME] with activate, fence, state and follow";
-            section.fault(&section.place_of("engine"), "engine", what, write);
+            let hooks = Hooks {
+                state: super::program(section, "state", true),
+                follow: super::program(section, "follow", true),
+                ..super::read_hooks(section, true)
+            };
+            section.finish();
+            return Some(StoreEngine::Hooks(hooks));
+        }
+        None => {
+            login();
+            if section.has("engine") {
+                return None;
+            }
             None
         }
     };
     section.finish();
-    settings
+    settings.map(StoreEngine::BuiltIn)
 }
 
 /// Reads `login` and `tls`. After an error it returns what it could read, so that the engine's keys

@@ -96,7 +96,12 @@ impl Holders {
                 }
                 followed != Followed::Failed
             }
-            HookKind::Follow | HookKind::Check | HookKind::State | HookKind::Mark => false,
+            HookKind::Follow
+            | HookKind::Check
+            | HookKind::State
+            | HookKind::Mark
+            | HookKind::Start
+            | HookKind::Stop => false,
         }
     }
 

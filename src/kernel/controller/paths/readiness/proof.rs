@@ -1,4 +1,4 @@
-//! The readiness checks that rest on isolation drills and site drills.
+//! The readiness checks that rest on drills.
 
 use biplane_model::{PlaneName, Reason, WallTime, reasons};
 
@@ -26,6 +26,22 @@ impl Inspector<'_> {
         };
         let on_active = open_on(group.active).map(|it| Finding::note(it.topic, it.text));
         let mut findings: Vec<Finding> = open_on(group.standby).chain(on_active).collect();
+        if let Some(failed) =
+            ledger.groups().get(group.name).and_then(|it| it.failed_drill.as_ref())
+        {
+            let text = reasons::application_drill_failed(&failed.id, &failed.why);
+            findings.push(if failed.plane == *group.standby {
+                // The drill has raised its own alarm.
+                Finding::no(
+                    ReadinessTopic::Standby,
+                    text,
+                    "repair the cause, and run `biplane drill start GROUP` again",
+                )
+                .quiet_if(true)
+            } else {
+                Finding::note(ReadinessTopic::Standby, text)
+            });
+        }
         if let Some(passed) = proofs.and_then(|it| it.isolated.as_ref()) {
             findings.push(self.isolated(group, passed));
         }

@@ -7,14 +7,15 @@ use serde_json::{Value, json};
 
 use super::values::{span, table};
 use crate::health::Service;
-use crate::lease::Database;
+use crate::lease::{Database, Store};
 use crate::ledger::Cluster;
 
 /// Returns the table `databases`.
 pub(super) fn all(cluster: &Cluster) -> Value {
-    table(cluster.groups.iter().filter_map(|(name, group)| {
-        let database = group.database.as_ref()?;
-        Some((database.name.to_string(), one(database, name)))
+    let databases =
+        cluster.groups.iter().filter_map(|(name, group)| Some((name, group.database.as_ref()?)));
+    table(databases.flat_map(|(group, database)| {
+        database.stores().map(move |(name, store)| (name.to_string(), one(&store, database, group)))
     }))
 }
 
@@ -26,9 +27,8 @@ pub(super) fn other_services(cluster: &Cluster, words: impl Fn(&Service) -> Valu
     table(written.map(|(name, service)| (name.to_string(), words(service))))
 }
 
-fn one(database: &Database, group: &GroupName) -> Value {
-    let Database { name: _, engine, endpoints, agents, max_loss, rejoin, within, peer: _ } =
-        database;
+fn one(store: &Store, Database { agents, .. }: &Database, group: &GroupName) -> Value {
+    let Store { engine, endpoints, max_loss, rejoin, within } = store;
     let max_loss = match max_loss {
         MaxLoss::None => json!("none"),
         MaxLoss::AtMost(most) => span(*most),

@@ -1,4 +1,4 @@
-//! Tests of withdrawn gateways, and of the holds that gateways are told to make.
+//! Tests of withdrawn gateways, and of holds.
 
 use std::net::IpAddr;
 

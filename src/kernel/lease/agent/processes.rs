@@ -1,0 +1,208 @@
+//! The agent's work for an application's processes: it starts them after the group's stores, and stops them for a
+//! planned move while it keeps the lease (see `lease::processes`).
+
+use std::collections::{BTreeMap, VecDeque};
+use std::time::Duration;
+
+use biplane_model::{Epoch, GroupName, Moment, whole_ms};
+use serde::{Deserialize, Serialize};
+
+use super::Agent;
+use super::exchange::{AgentOutput, HookKind, RETRY_INTERVAL};
+use super::held::AgentGroup;
+use crate::lease::{Phase, ProcessOrder, ProcessReport, ProcessState};
+
+/// Delay before a start that failed is repeated.
+const START_RETRY: Duration = Duration::from_secs(2);
+
+/// The time limits for an application's processes.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct ProcessLimits {
+    pub start: Duration,
+    /// For the stop in a planned move. Any other stop has only the rest of the lease.
+    pub stop: Duration,
+}
+
+#[derive(Clone, Debug, Serialize, Deserialize)]
+pub(super) struct Processes {
+    limits: ProcessLimits,
+    state: ProcessState,
+    /// The planned move for which the last stop was begun.
+    stopped_for: Option<u64>,
+    start_began: Moment,
+    start_took: Option<Duration>,
+    start_at: Moment,
+    /// The last report, and the time at which it is repeated.
+    sent: Option<(ProcessReport, Moment)>,
+    seq: u64,
+}
+
+impl Agent {
+    /// Gives a group processes, with their hooks `Start` and `Stop`.
+    pub fn add_processes(&mut self, group: &GroupName, limits: ProcessLimits) {
+        let Some(held) = self.groups.get_mut(group) else { return };
+        held.processes = Some(Processes {
+            limits,
+            state: if held.inherits_processes {
+                ProcessState::Running
+            } else {
+                ProcessState::Starting
+            },
+            stopped_for: None,
+            start_began: Moment::ZERO,
+            start_took: None,
+            start_at: Moment::ZERO,
+            sent: None,
+            seq: 0,
+        });
+    }
+
+    /// Returns whether a planned stop has succeeded, and nothing was started since.
+    pub fn are_processes_stopped(&self, group: &GroupName) -> bool {
+        self.groups.get(group).and_then(AgentGroup::process_state) == Some(ProcessState::Stopped)
+    }
+
+    pub(super) fn send_process_reports(&mut self) {
+        let now = self.now;
+        let due = self
+            .groups
+            .iter_mut()
+            .filter_map(|(group, held)| Some((group.clone(), held.process_report(now)?)));
+        let reports = BTreeMap::from_iter(due);
+        if !reports.is_empty() {
+            self.outputs.push_back(AgentOutput::Processes(reports));
+        }
+    }
+}
+
+impl AgentGroup {
+    pub(super) fn process_state(&self) -> Option<ProcessState> {
+        self.processes.as_ref().map(|it| it.state)
+    }
+
+    /// Returns whether a group that has the lease could serve users.
+    pub(super) fn has_started(&self) -> bool {
+        self.process_state().is_none_or(|it| it == ProcessState::Running)
+    }
+
+    /// Returns `None` if the controllers take no reports about processes.
+    fn process_order(&self, epoch: Epoch) -> Option<ProcessOrder> {
+        self.entry.as_ref().filter(|it| it.epoch == epoch && it.plane.is_some())?.processes
+    }
+
+    pub(super) fn is_told_to_stop(&self) -> bool {
+        self.processes.is_some()
+            && self.entry.as_ref().and_then(|it| it.processes).is_some_and(|it| it.stop)
+    }
+
+    /// Starts or stops the processes of a group that has the lease.
+    pub(super) fn tend_processes(
+        &mut self,
+        group: &GroupName,
+        now: Moment,
+        out: &mut VecDeque<AgentOutput>,
+    ) {
+        let Phase::Acting { epoch } = self.hold.phase() else { return };
+        let stop_for = self.process_order(epoch).filter(|it| it.stop).and_then(|it| it.awaited_by);
+        let running = self.hook.map(|(hook, _)| hook);
+        let Some(processes) = &mut self.processes else { return };
+        let must_stop = stop_for.is_some() && processes.stopped_for != stop_for;
+        let must_start = stop_for.is_none() && processes.state != ProcessState::Running;
+        match running {
+            Some(HookKind::Check | HookKind::Start) if must_stop => self.kill_hook(group, out),
+            // Users wait, and the stop no longer serves a move.
+            Some(HookKind::Stop) if must_start => self.kill_hook(group, out),
+            None if must_stop => {
+                (processes.state, processes.stopped_for) = (ProcessState::Stopping, stop_for);
+                let by = now + processes.limits.stop;
+                self.acts = None;
+                self.run(group, (HookKind::Stop, Some(epoch)), "a planned move stops it", by, out);
+            }
+            None if must_start && processes.start_at <= now => {
+                if processes.state != ProcessState::StartFailed {
+                    processes.state = ProcessState::Starting;
+                }
+                processes.start_began = now;
+                let by = now + processes.limits.start;
+                self.run(group, (HookKind::Start, Some(epoch)), "it may act", by, out);
+            }
+            Some(_) | None => {}
+        }
+    }
+
+    /// Notes that `activate` has begun. Without a store, that hook starts the processes too.
+    pub(super) fn on_activation(&mut self, now: Moment) {
+        if let Some(processes) = &mut self.processes {
+            (processes.state, processes.start_began, processes.start_at) =
+                (ProcessState::Starting, now, now);
+        }
+    }
+
+    pub(super) fn on_process_hook_end(&mut self, hook: HookKind, succeeded: bool, now: Moment) {
+        let has_store = self.server.is_some();
+        let Some(processes) = &mut self.processes else { return };
+        processes.state = match (hook, succeeded) {
+            (HookKind::Activate, _) if has_store => return,
+            (HookKind::Start | HookKind::Activate, true) => {
+                processes.start_took = Some(now.since(processes.start_began));
+                ProcessState::Running
+            }
+            (HookKind::Start, false) => {
+                processes.start_at = now + START_RETRY;
+                ProcessState::StartFailed
+            }
+            (HookKind::Stop, true) => ProcessState::Stopped,
+            (HookKind::Stop, false) => ProcessState::StopFailed,
+            _ => return,
+        };
+    }
+
+    fn process_report(&mut self, now: Moment) -> Option<ProcessReport> {
+        let Phase::Acting { epoch } = self.hold.phase() else { return None };
+        let order = self.process_order(epoch).filter(|_| self.seated)?;
+        let processes = self.processes.as_mut()?;
+        let report = ProcessReport {
+            seq: processes.seq,
+            plane: self.hold.plane().clone(),
+            epoch,
+            state: processes.state,
+            // The result of an earlier stop says nothing about this one.
+            answers: order
+                .awaited_by
+                .filter(|_| !order.stop || processes.stopped_for == order.awaited_by),
+            start_within_ms: whole_ms(processes.limits.start),
+            stop_within_ms: whole_ms(processes.limits.stop),
+            start_took_ms: processes.start_took.map(whole_ms),
+            error: None,
+        };
+        match &processes.sent {
+            Some((last, again)) if *last == report && now < *again => return None,
+            Some((last, _)) if *last == report => {}
+            Some(_) | None => processes.seq += 1,
+        }
+        let report = ProcessReport { seq: processes.seq, ..report };
+        processes.sent = Some((report.clone(), now + RETRY_INTERVAL));
+        Some(report)
+    }
+
+    pub(super) fn on_process_report_accepted(&mut self, seq: u64) {
+        if let Some((_, again)) =
+            self.processes.as_mut().and_then(|it| it.sent.as_mut()).filter(|(it, _)| it.seq == seq)
+        {
+            *again = Moment::NEVER;
+        }
+    }
+
+    /// The controllers lose a report when they drop a registration.
+    pub(super) fn repeat_process_report(&mut self) {
+        self.processes.iter_mut().for_each(|it| it.sent = None);
+    }
+
+    pub(super) fn processes_due(&self, now: Moment) -> Moment {
+        let times = self
+            .processes
+            .iter()
+            .flat_map(|it| it.sent.iter().map(|(_, again)| *again).chain([it.start_at]));
+        times.filter(|at| *at > now).min().unwrap_or(Moment::NEVER)
+    }
+}

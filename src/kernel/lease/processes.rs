@@ -1,0 +1,67 @@
+//! The messages about an application's processes. A planned move stops them while their plane still has the lease, so
+//! the stop may take longer than a lease lasts, and can cancel the move. Since ruleset 14.
+
+use biplane_model::{Epoch, PlaneName};
+use serde::{Deserialize, Serialize};
+
+/// What the controllers want of the processes on the active plane.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schemas", derive(schemars::JsonSchema))]
+#[non_exhaustive]
+pub struct ProcessOrder {
+    /// The log index of the planned move that waits for a report.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub awaited_by: Option<u64>,
+    /// Whether they must be stopped. Otherwise they run.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub stop: bool,
+}
+
+/// The state of an application's processes on a host that has the lease.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
+#[cfg_attr(feature = "schemas", derive(schemars::JsonSchema))]
+#[serde(rename_all = "kebab-case")]
+#[non_exhaustive]
+pub enum ProcessState {
+    Starting,
+    /// The last start failed. The agent keeps trying.
+    StartFailed,
+    Running,
+    Stopping,
+    StopFailed,
+    Stopped,
+}
+
+/// An agent's report about an application's processes.
+#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
+#[cfg_attr(feature = "schemas", derive(schemars::JsonSchema))]
+#[non_exhaustive]
+pub struct ProcessReport {
+    /// Grows with each new report of one agent process.
+    pub seq: u64,
+    pub plane: PlaneName,
+    pub epoch: Epoch,
+    pub state: ProcessState,
+    /// The `awaited_by` of the order under which the processes have this state.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub answers: Option<u64>,
+    /// The agent's time limit for a start, in milliseconds.
+    pub start_within_ms: u64,
+    /// The agent's time limit for a planned stop, in milliseconds.
+    pub stop_within_ms: u64,
+    /// The time that the last start took, in milliseconds.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub start_took_ms: Option<u64>,
+    /// The error of a step that failed.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub error: Option<String>,
+}
+
+impl ProcessReport {
+    /// Adds the error of the last step, if this report says that one has failed.
+    #[must_use]
+    pub fn with_error(self, error: Option<String>) -> Self {
+        let has_failed = matches!(self.state, ProcessState::StartFailed | ProcessState::StopFailed);
+        Self { error: error.filter(|_| has_failed), ..self }
+    }
+}

@@ -1,0 +1,83 @@
+//! Stops an application's processes before a planned move fences their plane, and those of the groups that follow
+//! it. Since ruleset 14.
+
+use std::collections::BTreeMap;
+use std::time::Duration;
+
+use biplane_model::{DATABASE_TEXT, GroupName};
+
+use super::user_hold::release_if_started;
+use crate::lease::{Holder, ProcessOrder, ProcessReport, ProcessState};
+use crate::ledger::lease::fence::change_lease;
+use crate::ledger::state::{Entry, Ledger};
+use crate::ledger::{ARBITER_SINCE, RefusalReason};
+use crate::switchover::{State, Switchover};
+
+impl Ledger {
+    /// Returns the reports of the agents that have processes under the group's present lease.
+    pub(crate) fn processes(
+        &self,
+        group: &GroupName,
+    ) -> impl Iterator<Item = &ProcessReport> + use<'_> {
+        self.tenure(group).into_iter().flat_map(|lease| lease.processes())
+    }
+
+    /// Returns the processes that a planned move of `moving` stops, each with its group.
+    pub(crate) fn processes_stopped_by<'a>(
+        &'a self,
+        moving: &'a GroupName,
+    ) -> impl Iterator<Item = (&'a GroupName, &'a ProcessReport)> {
+        let groups = [moving].into_iter().chain(self.followers_of(moving));
+        groups.flat_map(|group| self.processes(group).map(move |report| (group, report)))
+    }
+
+    /// Returns the group's part of the lease table.
+    pub(crate) fn process_order(&self, group: &GroupName) -> Option<ProcessOrder> {
+        let last = |group| self.last_switchover(group).filter(|it| it.has_stopped_processes());
+        // A group's own move fences it next. A follower stays stopped until its leader has arrived or returned.
+        let own = last(group).map(|it| (it, it.state == State::Prechecking));
+        let of_leader = || self.leader_of(group).and_then(last).map(|it| (it, !it.state.ended()));
+        let order =
+            own.or_else(of_leader).map_or_else(ProcessOrder::default, |(switchover, stop)| {
+                ProcessOrder { awaited_by: switchover.handover.held_users.map(|it| it.index), stop }
+            });
+        (self.ruleset() >= ARBITER_SINCE).then_some(order)
+    }
+
+    /// Returns the report of an agent on a switchover's target whose processes have not started.
+    pub(crate) fn starting_processes(&self, switchover: &Switchover) -> Option<&ProcessReport> {
+        self.processes(&switchover.group).find(|it| {
+            it.plane == switchover.to
+                && matches!(it.state, ProcessState::Starting | ProcessState::StartFailed)
+        })
+    }
+
+    /// Returns the further time that the processes on a switchover's target have for their start.
+    pub(crate) fn time_for_processes(&self, switchover: &Switchover) -> Duration {
+        Duration::from_millis(
+            self.starting_processes(switchover).map_or(0, |it| it.start_within_ms),
+        )
+    }
+}
+
+/// Records an agent's reports. Returns those that were refused.
+pub(crate) fn note_processes(
+    ledger: &mut Ledger,
+    entry: &mut Entry,
+    holder: &Holder,
+    reports: BTreeMap<GroupName, ProcessReport>,
+) -> BTreeMap<GroupName, RefusalReason> {
+    let mut refused = BTreeMap::new();
+    // A controller of an older version does not read them.
+    let is_known = ledger.ruleset() >= ARBITER_SINCE;
+    for (group, mut report) in reports.into_iter().filter(|_| is_known) {
+        report.error.iter_mut().for_each(|it| it.truncate(it.floor_char_boundary(DATABASE_TEXT)));
+        match change_lease(&mut ledger.leases, entry, &group, |lease| {
+            lease.note_processes(holder, report)
+        }) {
+            Ok(()) => release_if_started(ledger, entry, &group),
+            Err(why) => drop(refused.insert(group, why)),
+        }
+    }
+    refused
+}

@@ -1,0 +1,27 @@
+//! Reasons about applications: their processes, their further stores, and a drill's journey.
+
+use super::entry::{Entry, build, catalogue};
+
+catalogue! {
+    application_apart(group, plane, database, other) =
+        "{group} is on {plane}, and its database {database} on {other}, so each query crosses between the sites";
+    application_drill_failed(drill, why) = "drill {drill} failed, and none has passed since: {why}";
+    application_follower_failed(group, why) = "{group}, which follows this group, does not serve there: {why}";
+    application_follower_lags(group, why) = "{group} follows this group, and its data is not ready: {why}";
+    application_not_started(group, plane, why) = "{group} did not start on {plane}[: {why}]";
+    application_not_stopped(group, plane, why) = "{group} did not stop cleanly on {plane}, so it stays there[: {why}]";
+    application_stop_unconfirmed(group, plane, within_ms) =
+        "the agent on {plane} did not confirm the stop of {group} within {within_ms:span}, so it stays there";
+    journey_failed(call, plane, why) = "the journey failed on {plane}, at `{call}`: {why}";
+    journey_passed(why) = "[{why}; ]the journey read what it wrote, on both planes";
+    store_files_forked(name, plane) =
+        "{name} on {plane} has files that the active plane may lack: it is no standby until `biplane database rejoin {name}` \
+         lets it set them aside";
+    store_files_set_aside(id, files, plane, saved) =
+        "after {id}, {files} file(s) that only {plane} had were set aside[ there in {saved}]";
+    store_files_wait(name, plane, files) =
+        "{name} on {plane} had {files} file(s) that the active plane lacks, and has set them aside: on that host, run \
+         `biplane files list /etc/biplane/agent.toml`, and then restore or discard them";
+    store_loss(name, loss) = "of {name}, {loss}";
+    store_not_reported(name, plane) = "the agent on {plane} does not report on {name}: add [databases.{name}] to its agent.toml, and restart it";
+}

@@ -1,0 +1,219 @@
+//! Carries out a step for one group: for its processes, for its stores, or for both in the right order.
+
+use std::collections::BTreeMap;
+use std::sync::{Arc, Mutex};
+use std::time::Duration;
+
+use biplane_io::telemetry::names::AGENT_HOOK_FAILURES;
+use biplane_kernel::lease::HookKind;
+use biplane_model::GroupName;
+use tokio_util::sync::CancellationToken;
+
+use super::database::{Database, Extent};
+use super::hooks::{HookOrder, HookRunner};
+use super::units::Units;
+use super::{locked, within};
+use crate::clock::Clock;
+use crate::config::AgentFile;
+
+/// The groups of an agent.
+pub(super) type Groups = BTreeMap<GroupName, Arc<Group>>;
+
+/// Time for the `fence` hook that clears up after a start or a planned stop that failed. The stop at the end of a lease
+/// may wait behind it.
+const CLEAR_UP: Duration = Duration::from_secs(1);
+
+#[derive(Debug)]
+pub(super) struct Group {
+    pub(super) database: Option<Arc<Database>>,
+    processes: Option<Processes>,
+    hooks: Arc<HookRunner>,
+    /// The error of the last start, planned stop or check of the processes.
+    error: Mutex<Option<String>>,
+}
+
+/// What runs a group's processes. A group whose hooks run a database has none.
+#[derive(Debug)]
+enum Processes {
+    Units(Box<Units>),
+    Hooks,
+}
+
+/// Opens the groups in `file` that `is_wanted`. This changes nothing on disk.
+pub(super) fn open(
+    file: &AgentFile,
+    hooks: &Arc<HookRunner>,
+    is_wanted: impl Fn(&GroupName) -> bool,
+) -> Groups {
+    let group = |(name, own): (&GroupName, &crate::config::Hooks)| {
+        let processes = match file.applications.get(name).filter(|it| !it.units.is_empty()) {
+            Some(settings) => {
+                Some(Processes::Units(Box::new(Units::new(name.clone(), settings.clone()))))
+            }
+            None => (!own.activate.is_empty() && own.state.is_empty()).then_some(Processes::Hooks),
+        };
+        let database = Database::open(file, name, hooks, None).map(Arc::new);
+        (
+            name.clone(),
+            Arc::new(Group {
+                database,
+                processes,
+                hooks: Arc::clone(hooks),
+                error: Mutex::default(),
+            }),
+        )
+    };
+    file.settings.groups.iter().filter(|(name, _)| is_wanted(name)).map(group).collect()
+}
+
+impl Group {
+    pub(super) fn error(&self) -> Option<String> {
+        locked(&self.error).clone()
+    }
+
+    /// Returns why the processes could not start here.
+    pub(super) fn problem(&self) -> Option<String> {
+        self.units()?.problem()
+    }
+
+    fn units(&self) -> Option<&Units> {
+        match self.processes.as_ref()? {
+            Processes::Units(units) => Some(units),
+            Processes::Hooks => None,
+        }
+    }
+
+    /// Keeps anything else from starting the group's units, until the future is dropped.
+    pub(super) async fn keep_guarding(self: Arc<Self>) {
+        if let Some(units) = self.units() {
+            units.keep_guarding().await;
+        }
+    }
+
+    /// Runs a step until it ends or `kill` is cancelled, and returns whether it succeeded.
+    /// `is_stopped` says that a planned stop has ended the processes already.
+    pub(super) async fn run(
+        &self,
+        order: HookOrder,
+        extent: Extent,
+        is_stopped: bool,
+        kill: CancellationToken,
+    ) -> bool {
+        let is_for_processes =
+            matches!(order.hook, HookKind::Start | HookKind::Stop | HookKind::Check);
+        let Some(database) = self.database.as_ref().filter(|_| !is_for_processes) else {
+            return (is_stopped && order.hook == HookKind::Deactivate)
+                || self.run_processes(order, kill).await;
+        };
+        let fence = HookOrder { hook: HookKind::Fence, ..order.clone() };
+        match order.hook {
+            _ if self.processes.is_none() => database.run(order, extent, kill).await,
+            // Neither may wait for the other, because only a second is left.
+            HookKind::Fence => {
+                let (processes, stores) = tokio::join!(
+                    self.run_processes(fence, kill.clone()),
+                    database.run(order, extent, kill)
+                );
+                database.on_processes_stopped().await;
+                processes && stores
+            }
+            // The stores get most of the time, because only their clean stop loses nothing.
+            HookKind::Deactivate => {
+                let hurried = kill.child_token();
+                let graceful = self.run_processes(order.clone(), hurried.clone());
+                let has_stopped = is_stopped
+                    || within(order.by.since(Clock.now()) / 3, &hurried, graceful).await
+                    || self.run_processes(fence, kill.clone()).await;
+                has_stopped && database.run(order, extent, kill).await
+            }
+            _ => database.run(order, extent, kill).await,
+        }
+    }
+
+    async fn run_processes(&self, order: HookOrder, kill: CancellationToken) -> bool {
+        let hook = order.hook;
+        let result = match self.units() {
+            Some(units) if hook != HookKind::Check || !self.hooks.has(&order.group, hook) => {
+                self.run_units(units, order, kill).await
+            }
+            Some(_) | None => self.run_hook(order, kill).await,
+        };
+        let succeeded = result.is_ok();
+        if !matches!(hook, HookKind::Deactivate | HookKind::Fence) {
+            *locked(&self.error) = result.err();
+        }
+        succeeded
+    }
+
+    async fn run_hook(&self, order: HookOrder, kill: CancellationToken) -> Result<(), String> {
+        let hook = match order.hook {
+            HookKind::Start => HookKind::Activate,
+            HookKind::Stop if self.hooks.has(&order.group, HookKind::Deactivate) => {
+                HookKind::Deactivate
+            }
+            HookKind::Stop => HookKind::Fence,
+            hook => hook,
+        };
+        // A hook that is not configured cannot confirm anything, so it counts as failed.
+        if !self.hooks.has(&order.group, hook) {
+            return Err(format!("there is no hook `{}`", hook.as_str()));
+        }
+        // Hooks know a planned stop by the reason that it had before it came ahead of the fence.
+        let reason =
+            if order.hook == HookKind::Stop { "the group is fenced" } else { order.reason };
+        let end = self.hooks.run(HookOrder { hook, reason, ..order.clone() }, kill).await;
+        if end.well {
+            return Ok(());
+        }
+        // The lease goes on, and the next start must not find half of the service.
+        if matches!(order.hook, HookKind::Start | HookKind::Stop) {
+            let fence =
+                HookOrder { hook: HookKind::Fence, reason, by: Clock.now() + CLEAR_UP, ..order };
+            let kill = CancellationToken::new();
+            within(CLEAR_UP, &kill, self.hooks.run(fence, kill.clone())).await;
+        }
+        let said = end.said.lines().next_back().map(|it| format!(": {it}")).unwrap_or_default();
+        Err(format!("the hook `{}` failed ({}){said}", hook.as_str(), end.how))
+    }
+
+    async fn run_units(
+        &self,
+        units: &Units,
+        order: HookOrder,
+        kill: CancellationToken,
+    ) -> Result<(), String> {
+        let HookOrder { group, hook, reason, .. } = order;
+        let (name, repeats) = (hook.as_str(), self.error().is_some());
+        if hook != HookKind::Check && !(repeats && hook == HookKind::Start) {
+            tracing::info!(%group, hook = name, "units: {reason}");
+        }
+        let progress = Mutex::new("the units did not finish in time".to_owned());
+        let step = async {
+            match hook {
+                HookKind::Start => units.start(&progress).await,
+                // The state machine gives `activate` no deadline.
+                HookKind::Activate => {
+                    let started =
+                        tokio::time::timeout(units.start_timeout(), units.start(&progress)).await;
+                    started.unwrap_or_else(|_| Err(locked(&progress).clone()))
+                }
+                HookKind::Stop | HookKind::Deactivate => units.stop().await,
+                HookKind::Check => units.check().await,
+                _ => units.kill().await,
+            }
+        };
+        let result =
+            kill.run_until_cancelled(step).await.unwrap_or_else(|| Err(locked(&progress).clone()));
+        match &result {
+            Ok(()) if hook == HookKind::Check => {}
+            Ok(()) => tracing::info!(%group, hook = name, "units: ended well"),
+            Err(why) => {
+                if self.error().as_ref() != Some(why) {
+                    tracing::error!(%group, hook = name, "units: {why}");
+                }
+                metrics::counter!(AGENT_HOOK_FAILURES, "group" => group.to_string(), "hook" => name).increment(1);
+            }
+        }
+        result
+    }
+}

@@ -1,0 +1,57 @@
+//! Reads `agent.toml` again on SIGHUP, so that a group can be added while the others run.
+
+use std::path::{Path, PathBuf};
+
+use tokio::signal::unix::{SignalKind, signal};
+use tokio::sync::mpsc;
+
+use super::GuardCommand;
+use crate::config::{AgentFile, parse_agent_file};
+use crate::reload::off_thread;
+
+/// The file from which an agent has its settings.
+#[derive(Clone, Debug)]
+pub struct AgentSource {
+    pub path: PathBuf,
+    /// Its text when the agent starts.
+    pub text: String,
+    /// Returns the command that starts a guard with this path and text.
+    pub guard: fn(&Path, &str) -> GuardCommand,
+}
+
+/// A file that has further groups, and no other change.
+#[derive(Debug)]
+pub(super) struct Addition {
+    pub(super) file: AgentFile,
+    pub(super) guard: GuardCommand,
+}
+
+/// Runs until the future is dropped.
+pub(super) async fn watch(
+    source: AgentSource,
+    mut current: AgentFile,
+    additions: mpsc::Sender<Addition>,
+) {
+    let Ok(mut hangups) = signal(SignalKind::hangup()) else { return };
+    while hangups.recv().await.is_some() {
+        let path = source.path.clone();
+        let read = off_thread(move || {
+            let text = std::fs::read_to_string(&path).map_err(|error| error.to_string())?;
+            Ok((parse_agent_file(&path, &text).map_err(|faults| faults.to_string())?, text))
+        });
+        let shown = source.path.display();
+        match read.await {
+            Ok((file, _)) if file == current => {}
+            Ok((file, text)) if file.only_adds_to(&current) => {
+                current = file.clone();
+                let _ = additions
+                    .send(Addition { file, guard: (source.guard)(&source.path, &text) })
+                    .await;
+            }
+            Ok(_) => tracing::error!(
+                "{shown} is not used: a reload only adds groups, and any other change needs a restart"
+            ),
+            Err(why) => tracing::error!("{shown} is not used: {why}"),
+        }
+    }
+}

@@ -1,0 +1,78 @@
+//! Parses the keys of `[databases.NAME]` in `agent.toml` for `engine = "files"`.
+
+use std::path::{Component, Path};
+
+use biplane_config::reader::{Section, path};
+use biplane_database::files::{CopiedPath, FilesSettings};
+
+/// Maximum number of directories in one store. Each has its own rsync.
+const PATHS_MAX: usize = 32;
+/// Directories with a host's identity or system, which must differ between hosts.
+const OF_THE_HOST: [&str; 14] = [
+    "/",
+    "/boot",
+    "/dev",
+    "/etc",
+    "/etc/biplane",
+    "/etc/ssh",
+    "/etc/systemd",
+    "/home",
+    "/proc",
+    "/run",
+    "/sys",
+    "/usr",
+    "/var",
+    "/var/lib",
+];
+
+pub(super) fn overlaps(one: &Path, other: &Path) -> bool {
+    one.starts_with(other) || other.starts_with(one)
+}
+
+/// Returns why a directory cannot be copied, if it cannot.
+fn against_copying(directory: &Path) -> Option<String> {
+    let shown = directory.display();
+    if directory.components().any(|it| it == Component::ParentDir)
+        || shown.to_string().contains(char::is_control)
+    {
+        return Some(format!(
+            "`{}` has `..` or a control character",
+            shown.to_string().escape_debug()
+        ));
+    }
+    OF_THE_HOST
+        .iter()
+        .any(|it| directory == Path::new(it))
+        .then(|| format!("{shown} also holds files that belong to each host"))
+}
+
+pub(super) fn read(file: &Path, section: &Section<'_>) -> Option<FilesSettings> {
+    let write = "a list of directories, for example [\"/var/lib/gitea\"]";
+    let mut paths: Vec<CopiedPath> = Vec::new();
+    for written in section.list("paths", write) {
+        let name: std::path::PathBuf = Path::new(&written.value).components().collect();
+        let directory = file.parent().unwrap_or_else(|| Path::new("")).join(&name);
+        let overlapping = paths.iter().find(|it| overlaps(&it.path, &directory));
+        let overlapping =
+            overlapping.map(|it| format!("{} overlaps with {}", name.display(), it.name));
+        match against_copying(&name).or(overlapping) {
+            _ if written.value.is_empty() => {
+                section.fault(&written.place, "paths", "has an empty path".to_owned(), write)
+            }
+            Some(why) => section.fault(
+                &written.place,
+                "paths",
+                why,
+                "name only the application's own directories, each once",
+            ),
+            None => paths.push(CopiedPath::new(name.display().to_string(), directory)),
+        }
+    }
+    if section.is_empty("paths") || paths.len() > PATHS_MAX {
+        let what = format!("must name between 1 and {PATHS_MAX} directories");
+        section.fault(&section.place_of("paths"), "paths", what, &format!("write {write}"));
+    }
+    let exclude = section.list("exclude", "a list of rsync's patterns, for example [\"/log/\"]");
+    let key = path(file, section, "key", "the path of a file with a secret that both hosts share");
+    Some(FilesSettings::new(paths, exclude.into_iter().map(|it| it.value).collect(), key?))
+}
