@@ -247,6 +247,7 @@ processes other $LONG timed '.'
 # These two judge how long users are without service, and how soon an alarm opens.
 part production $ALL alone 'build tools' tests/campaign production quick --binary "$biplane"
 part partial $ALL alone 'build tools' tests/campaign production partial quarter-500/small --binary "$biplane"
+part gitea $ALL alone 'build tools' tests/campaign production gitea quick --moves 2 --binary "$biplane"
 part chaos $ALL timed 'build-campaigns tools' tests/campaign chaos 2 40
 part fence $ALL timed 'build-campaigns tools' tests/campaign fence 4
 part postgresql $ALL timed 'build tools' tests/campaign databases quick --engine postgresql --seed 1 --binary "$biplane"
@@ -294,6 +295,7 @@ part fence-points $CAMPAIGNS alone 'build-campaigns tools' tests/campaign fence-
 part differential $CAMPAIGNS alone 'build tools' tests/campaign differential --binary "$biplane"
 part users $CAMPAIGNS alone 'build tools' tests/campaign users errors slow calm --rounds 1 --seconds 120 --binary "$biplane"
 part slowdowns $CAMPAIGNS alone 'build tools' tests/campaign slowdowns 2 20 --binary "$biplane"
+part mediawiki $CAMPAIGNS alone 'build tools' tests/campaign production mediawiki --moves 4 --binary "$biplane"
 part standby $CAMPAIGNS alone 'build tools' tests/campaign production standby --binary "$biplane"
 for benchmark in 'outage 1' 'decision 5' 'console 1' 'grants 5' 'comparison-cost 1' 'endurance 1 2000' 'scale 1 2000' 'load 1'; do
     # shellcheck disable=SC2086 # a name and its numbers

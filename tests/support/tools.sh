@@ -28,10 +28,10 @@ PACKAGES=(
     knot sqlite3 bird2 frr exabgp keepalived patroni python3-etcd postgresql samba-ad-dc samba-ad-provision krb5-user
     python3-psycopg2 python3-pymysql python3-cryptography python3-h2 python3-dnspython certbot pebble tinyproxy-bin
     ansible-core msmtp python3-aiosmtpd prometheus-pushgateway
-    openssh-client openssh-server dpkg-dev ca-certificates pgbackrest pgbouncer libnss3-tools
+    openssh-client openssh-server dpkg-dev ca-certificates pgbackrest pgbouncer libnss3-tools rsync git
 )
 command -v npm >/dev/null || PACKAGES+=(npm)
-[ "${1-}" != --campaigns ] || PACKAGES+=(firefox-esr golang-go default-jdk-headless python3-requests)
+[ "${1-}" != --campaigns ] || PACKAGES+=(firefox-esr golang-go default-jdk-headless python3-requests mediawiki php-fpm php-pgsql php-gd php-intl btrfs-progs)
 
 debian() {
     # A dry run succeeds without network, and lists each package that is missing.
@@ -104,6 +104,7 @@ tool kubernetes 'kube-apiserver kube-controller-manager etcd kubectl helm docker
 tool opentofu tofu from_conda opentofu=1.11.5
 tool mysql 'mysqld mysql mysqlbinlog' from_conda mysql-server=9.6 mysql-client=9.6
 tool valkey 'valkey-server valkey-cli' from_conda valkey-server=9.1
+tool gitea gitea from_conda --no-deps gitea=1.25.5
 tool mdbook mdbook from_conda mdbook=0.5.2
 tool deny cargo-deny from_conda cargo-deny=0.19.0
 if [ "${1-}" = --campaigns ]; then

@@ -15,18 +15,19 @@ export function serverWords({ role, streaming, synchronous, fork }, lag) {
   return `standby, ${lag == null ? "lag unknown" : `${lag < 1000 ? "less than 1 s" : span(lag)} behind`}`;
 }
 
+export const serverRole = (server, lag) => `${server.stale_since ? "no recent report; was " : ""}${serverWords(server, lag)}`;
+
 /** Renders the role of a plane's server, for a group that may have no database. */
 export function databaseRole({ database }, plane) {
   const server = database?.servers[plane];
   if (!server) return null;
   const well = !server.stale_since && (server.role === "primary" || (server.role === "standby" && database.guarantee));
-  const words = serverWords(server, database.lag_ms);
-  return h("span.small.sample", { class: well ? "soft" : "wrong" },
-    `${database.name}: ${server.stale_since ? `no recent report; was ${words}` : words}`);
+  return h("span.small.sample", { class: well ? "soft" : "wrong" }, `${database.name}: ${serverRole(server, database.lag_ms)}`);
 }
 
 /** Says what a failover would lose now, or why that has no limit. */
-export function guaranteeWords({ guarantee, no_guarantee: why, order }) {
+export function guaranteeWords({ guarantee, no_guarantee: why, order, stores = [] }) {
+  if (guarantee && stores.length > 0) return `A failover loses ${stores.map(it => `of ${it.name} ${limit(it.max_loss)}`).join(", and ")}.`;
   if (guarantee) return `A failover loses ${limit(guarantee)}.`;
   return stop(order?.kind === "maintenance" ? `It does not fail over: ${why}` : `A failover could lose more than allowed: ${why}`);
 }
@@ -46,11 +47,17 @@ export function lossFigure({ data }) {
   return { label, value: `up to ${span(data.bound.at_most_ms)}`, note: "of the last writes", tone: "warn" };
 }
 
+function storeLossWords([name, { engine, bound, lost, saved }]) {
+  if (lost == null) return `Of ${name}, ${bound ? `it lost ${limit(bound)}` : "the loss has no known bound"}.`;
+  return `Of ${name}, only the old plane had ${count(lost, engine === "files" ? "file" : "transaction")}${saved ? `, saved on its host in ${saved}` : ""}.`;
+}
+
 /** Says where the lost writes are, and who has accepted their loss. */
 export function lossWords({ data, accepted_loss: accepted, accepted_by: by }) {
-  const { transactions: exact, saved } = data ?? {};
+  const { transactions: exact, saved, stores } = data ?? {};
   return [
-    exact != null && `Only the old primary had ${transactions(exact)}${saved ? `, saved on its host in ${saved}` : ""}.`,
+    ...Object.entries(stores ?? {}).map(storeLossWords),
+    !stores && exact != null && `Only the old primary had ${transactions(exact)}${saved ? `, saved on its host in ${saved}` : ""}.`,
     accepted && `${by ?? "An operator"} accepted ${accepted === "any" ? "any loss" : `a loss of up to ${accepted}`}.`,
   ].filter(Boolean).join(" ");
 }

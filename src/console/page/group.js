@@ -5,7 +5,7 @@ import { query } from "./api.js";
 import { groupCharts } from "./chart.js";
 import { comparisonSection, unusual } from "./compare.js";
 import { buttons } from "./confirm.js";
-import { databaseRole, guaranteeWords, serverNotes } from "./database.js";
+import { databaseRole, guaranteeWords, serverNotes, serverRole } from "./database.js";
 import { h } from "./dom.js";
 import { span, stop } from "./format.js";
 import { switchoverTable } from "./history.js";
@@ -66,9 +66,14 @@ function lease({ name, lease: held, lag, switchover }) {
 }
 
 function databaseSection(group) {
-  const { name, servers, guarantee } = group.database;
-  return section(`Database ${name}`,
-    h("p", { class: !guarantee && "notice" }, prose(guaranteeWords(group.database))),
+  const { name, servers, guarantee, stores = [] } = group.database;
+  const notice = h("p", { class: !guarantee && "notice" }, prose(guaranteeWords(group.database)));
+  if (stores.length > 0) {
+    const rows = stores.flatMap(store => Object.entries(store.servers).map(([plane, server]) => ({ store, plane, server })));
+    return section("Stores", notice, table(["Store", "Plane", "Role", "Note"], rows, it => `${it.store.name}/${it.plane}`,
+      ({ store, plane, server }) => [store.name, plane, serverRole(server, store.lag_ms), serverNotes(server)]));
+  }
+  return section(`Database ${name}`, notice,
     table(["Plane", "Role", "Note"], Object.entries(servers), ([plane]) => plane,
       ([plane, server]) => [plane, databaseRole(group, plane), serverNotes(server)]));
 }

@@ -8,6 +8,7 @@ import subprocess
 import time
 from pathlib import Path
 
+import application
 import moving_address
 import partial
 import real_clients
@@ -101,7 +102,10 @@ def run_deployment(options):
     try:
         with Deployment(directory, options.binary) as deployment:
             try:
-                took = deployment.install("--active-gateway-only" if options.layout == "active-gateway" else "")
+                if options.part in application.APPLICATIONS:
+                    took = application.install(deployment, application.APPLICATIONS[options.part])
+                else:
+                    took = deployment.install("--active-gateway-only" if options.layout == "active-gateway" else "")
                 print(f"ok     the guide, from empty hosts to the drills, in {took:.0f} s")
                 if options.layout == "moving-address":
                     moving_address.install(deployment)
@@ -125,6 +129,8 @@ def raise_budget(deployment):
 
 
 def run_part(deployment, options):
+    if options.part in application.APPLICATIONS:
+        return application.prove(deployment, options.part, options.moves, is_quick=options.names == ["quick"])
     if options.part == "ordinary":
         return partial.ordinary_day(deployment, int(*options.names or [3600]))
     if options.part == "partial":
@@ -150,10 +156,10 @@ def run_part(deployment, options):
 
 def main():
     parser = argparse.ArgumentParser(prog="tests/campaign production")
-    parser.add_argument("part", nargs="?", default="faults", choices=["faults", "partial", "quiet", "ordinary", "quick", "standby", "clients"])
+    parser.add_argument("part", nargs="?", default="faults", choices=["faults", "partial", "quiet", "ordinary", "quick", "standby", "clients", *application.APPLICATIONS])
     parser.add_argument("names", nargs="*")
     parser.add_argument("--layout", choices=["all-gateways", "active-gateway", "moving-address"], default="all-gateways")
-    parser.add_argument("--moves", type=int, default=20, help="repetitions of each planned event of `clients`")
+    parser.add_argument("--moves", type=int, default=20, help="repetitions of each planned event")
     parser.add_argument("--jobs", type=int, default=1)
     parser.add_argument("--binary", type=Path)
     parser.add_argument("--keep", action="store_true")
@@ -165,6 +171,7 @@ def main():
         require(set(options.names) <= set(known), f"the faults are: {', '.join(known)}")
         shares = [share for job in range(options.jobs) if (share := (options.names or known)[job :: options.jobs])]
     clients = {"quick": ["chromium", "certutil"], "clients": ["chromium", "certutil", "firefox-esr", "go", "java", "bird"]}
+    clients |= {name: [it.program, "gitea", "git", "rsync"] for name, it in application.APPLICATIONS.items()}
     exit_unless_installed(PROGRAMS + sites.TOOLS + clients.get(options.part, []), ["psycopg2"], root=True)
     common = ["--binary", binary_or_build(options.binary, "release"), *["--keep"] * options.keep, "--layout", options.layout, "--moves", str(options.moves)]
     with concurrent.futures.ThreadPoolExecutor(len(shares)) as pool:

@@ -13,6 +13,7 @@ from pyharness.sites import OTHER
 from pyharness.steps import ROOT, Failed, require, run, until
 
 GUIDE = ROOT / "docs/guides/production.md"
+STATELESS = ROOT / "docs/guides/stateless.md"
 NAME = "www.example.com"
 GROUPS = ["app", "db"]
 # These findings of `ready` end only with a drill of the whole plane, or with users.
@@ -25,21 +26,33 @@ cp -r "${@:2:$#-2}" "$(dirname "$0")/root-of-${host%:}/"
 """
 
 
-def guide_blocks(guide=GUIDE):
-    """Returns the guide's shell blocks, each with the place that its first line names."""
-    blocks = re.findall(r"^```sh\n(.*?)^```", guide.read_text(), re.M | re.S)
-    require(blocks and all(block.startswith("# on ") for block in blocks), "each block must begin with the place to run it")
+def shell_blocks(text):
+    """Returns the shell blocks, each with the place that its first line names."""
+    blocks = re.findall(r"^```sh\n(.*?)^```", text, re.M | re.S)
+    require(all(block.startswith("# on ") for block in blocks), "each block must begin with the place to run it")
     return [(block.partition("\n")[0].removeprefix("# on "), block) for block in blocks]
 
 
+def guide_blocks(guide):
+    require(blocks := shell_blocks(guide.read_text()), f"{guide} has no commands")
+    return blocks
+
+
+def guide_steps(guide):
+    """Returns the blocks of each numbered step."""
+    return {int(number): shell_blocks(text) for number, text in re.findall(r"^## (\d)\. (.*?)(?=^## |\Z)", guide.read_text(), re.M | re.S)}
+
+
 class Deployment(Hosts):
-    def install(self, init_options=""):
-        """Runs the whole guide. Returns the seconds that it took."""
+    def install(self, init_options="", variant=STATELESS, before_agents=""):
+        """Runs the whole guide, with the variant's steps in the place of its own. Returns the seconds that it took."""
         for name in SITE_OF:
             self.create(name)
         self.prepare_operator()
         began = time.monotonic()
-        (_, init), *rest = guide_blocks()
+        steps = guide_steps(GUIDE) | (guide_steps(variant) if variant else {})
+        steps[5] += [("a and b", before_agents)] * bool(before_agents)
+        (_, init), *rest = (block for blocks in steps.values() for block in blocks)
         self.shell(f"{init.rstrip()} {init_options}")
         self.delegate()
         self.start_resolver()
@@ -138,17 +151,21 @@ class Deployment(Hosts):
         """Returns the items of all orders on the primary."""
         return set(self.on(self.planes()["db"], "cd /; runuser -u postgres -- psql -XAt shop -c 'SELECT item FROM orders'").split())
 
+    def rejoin(self):
+        """Does what the alarms ask of an operator after a repair, and returns them."""
+        alarms = self.get("/v1/alarms")
+        for alarm in alarms:
+            if asked := re.search(r"biplane (database rejoin \w+)", alarm["text"]):
+                self.biplane(f"{asked[1]} --yes", code=None)
+            elif alarm["kind"] in ("unstable", "failover") and not alarm.get("acknowledged"):
+                self.biplane(f"ack {alarm['id']}", code=None)
+        return alarms
+
     def settle(self):
-        """Does what the alarms ask of an operator after a repair, until both groups are ready and no alarm is left."""
+        """Acts on the alarms, until all groups are ready and no alarm is left."""
 
         def is_settled():
-            alarms = self.get("/v1/alarms")
-            for alarm in alarms:
-                if "biplane database rejoin" in alarm["text"]:
-                    self.biplane("database rejoin db --yes", code=None)
-                elif alarm["kind"] in ("unstable", "failover") and not alarm.get("acknowledged"):
-                    self.biplane(f"ack {alarm['id']}", code=None)
-            require(not (left := [it["text"] for it in alarms if it["kind"] != "failover"]), f"alarms: {left}")
+            require(not (left := [it["text"] for it in self.rejoin() if it["kind"] != "failover"]), f"alarms: {left}")
             checks = [check for it in self.get("/v1/readiness") for check in it["checks"] if check["result"] in ("no", "unproven")]
             against = [it["text"] for it in checks if it.get("reasons", {}).get("text", {}).get("kind") not in AWAIT_A_DRILL]
             require(not against, f"not ready: {against}")

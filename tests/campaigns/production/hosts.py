@@ -69,7 +69,7 @@ class Hosts(Sites):
             (seed / path).mkdir(parents=True)
         for unit in (ROOT / "config").glob("biplane-*.service"):
             shutil.copy(unit, seed / "usr/lib/systemd/system")
-        for example in "shop", "drivers":
+        for example in "shop", "gitea", "drivers":
             shutil.copytree(ROOT / "config" / example, seed / "usr/share/doc/biplane/examples" / example)
         (seed / "etc/hostname").write_text(f"{site}\n")
         (seed / "etc/hosts").write_text(f"127.0.0.1 localhost {site}\n")

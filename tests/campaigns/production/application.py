@@ -1,0 +1,168 @@
+"""Moves a real application as one, while its users write. Then its site is lost, and returns."""
+
+import collections
+import itertools
+import json
+import shutil
+import statistics
+import time
+from dataclasses import dataclass
+from pathlib import Path
+
+from application_users import GiteaUsers, WikiUsers
+from deployment import NAME, guide_blocks
+from faults import power_loss
+from hosts import ADDRESS, SITE_OF
+from pyharness.sites import OTHER, PLANES
+from pyharness.steps import ROOT, require, until
+
+
+@dataclass(frozen=True)
+class Application:
+    users: type
+    unit: str
+    program: str
+    # The page with the steps that differ from the production guide's.
+    steps: Path | None = None
+
+
+APPLICATIONS = {
+    "gitea": Application(GiteaUsers, "gitea", "gitea"),
+    "mediawiki": Application(WikiUsers, "php8.2-fpm", "php-fpm8.2", Path(__file__).with_name("mediawiki.md")),
+}
+
+# Both hosts log to the backups' disk.
+JOB = r"""printf '%s\n' [Timer] 'OnCalendar=*:*:0/2' AccuracySec=50ms > /etc/systemd/system/job.timer
+cat > /etc/systemd/system/job.service <<'END'
+[Unit]
+StartLimitIntervalSec=0
+[Service]
+Type=oneshot
+ExecStart=/bin/sh -c 'echo "$$(date +%%s) %H" >> /mnt/backups/jobs'
+END
+"""
+
+
+def install(deployment, application):
+    shutil.copy(shutil.which("gitea"), deployment.dir)
+    return deployment.install("--units job.timer", application.steps, before_agents=JOB)
+
+
+def hosts_that_run(deployment, unit):
+    return [site for site in PLANES if deployment.on(site, f"systemctl is-active {unit}", code=None).strip() == "active"]
+
+
+def expect_nothing_amiss(users, what):
+    users.rest()
+    missing = users.missing()
+    require(not users.errors and not missing, f"{what}: {len(users.errors)} failed: {users.errors[:8]}; missing: {missing[:8]}")
+
+
+def planned_moves(deployment, users, moves):
+    users.are_acting.set()
+    took = []
+    for _ in range(moves):
+        time.sleep(3)
+        began = time.time()
+        deployment.biplane(f"switch app --to {OTHER[deployment.planes()['app']]}")
+        took.append(time.time() - began)
+        deployment.settle()
+    expect_nothing_amiss(users, "planned moves")
+    runs = [line.split() for line in (deployment.dir / "backups/jobs").read_text().splitlines()]
+    # A job begins within its slot of two seconds, unless its host is busy. Only another host's run would be a second one.
+    twice = [slot for slot, count in collections.Counter(slot for slot, _ in {(int(at) // 2, host) for at, host in runs}).items() if count > 1]
+    changes = len(list(itertools.groupby(host for _, host in runs))) - 1
+    require(not twice and moves <= changes <= moves + 2, f"the job ran twice at {twice}, and changed its host {changes} times")
+    print(f"ok     {moves} planned moves of {statistics.median(took):.1f} s: {len(users.writes)} acts, none failed or lost, longest {users.longest_wait:.1f} s; {len(runs)} jobs")
+
+
+def restarts(deployment, application):
+    active = deployment.planes()["app"]
+    moves = len(deployment.get("/v1/switchovers"))
+    deployment.on(OTHER[active], f"systemctl start {application.unit} job.timer job.service")
+    deployment.on(active, f"systemctl restart {application.unit}")
+    process = deployment.on(active, f"systemctl show -p MainPID {application.unit}")
+    for site in PLANES:
+        deployment.on(site, "systemctl restart biplane-database-agent")
+    time.sleep(8)
+    deployment.settle()
+    require(hosts_that_run(deployment, application.unit) == hosts_that_run(deployment, "job.timer") == [active], "the units must run only on the active plane")
+    require(deployment.on(active, f"systemctl show -p MainPID {application.unit}") == process, "the agent's restart has stopped the application")
+    require(len(deployment.get("/v1/switchovers")) == moves, "a restart has moved the group")
+    print("ok     restarts of the application and of the agents move nobody, and the standby starts nothing")
+
+
+def seconds(bound):
+    return 0 if bound == "none" else bound["at_most_ms"] / 1000
+
+
+def site_loss(deployment, users):
+    site = deployment.planes()["app"]
+    users.patience = 5
+    users.are_acting.set()
+    time.sleep(8)
+    # The last uploads are then certain to be only on the lost host.
+    deployment.drop(f"iifname {site} tcp dport 7471")
+    time.sleep(3)
+    with power_loss(deployment, site):
+        struck = deployment.struck_at
+        served = until("users to be served", lambda: [it.acknowledged for it in users.writes if it.began > struck + 1])
+        until("every user to be served", lambda: len({it.stores for it in users.writes if it.began > struck + 1}) == len(set(users.ACTS.values())))
+        users.rest()
+        users.patience = 70
+        stores = deployment.get("/v1/switchovers")[0]["data_loss"]["stores"]
+        missing = users.missing()
+        beyond = [it for it in missing if not struck - max(seconds(stores[store]["bound"]) for store in it.stores) <= it.acknowledged <= struck + 1]
+        require(missing and not beyond, f"Biplane reported {stores}, and of {len(missing)} missing writes these are outside: {beyond}")
+    until("the alarm about the files", lambda: deployment.rejoin() and any("biplane files" in it["text"] for it in deployment.get("/v1/alarms")))
+    until("the count of the files", lambda: deployment.get("/v1/switchovers")[0]["data_loss"]["stores"]["files"].get("lost"))
+    sets = json.loads(deployment.on(site, "biplane files restore /etc/biplane/agent.toml --json"))
+    counted = deployment.get("/v1/switchovers")[0]["data_loss"].get("transactions", 0)
+    # The database's last transactions are saved too, but only its administrator can replay them.
+    left = users.missing()
+    require(all("db" in it.stores for it in left) and len(left) <= counted, f"missing after the restore: {left}, with {counted} transactions lost")
+    for name in {it["id"] for it in sets if it["files"]}:
+        deployment.on(site, f"biplane files discard /etc/biplane/agent.toml {name}")
+    deployment.settle()
+    users.writes, users.errors = [it for it in users.writes if it not in left], []
+    print(f"ok     the loss of {site}: served after {min(served) - struck:.1f} s; {len(missing)} writes were missing, and {len(left)} after the restore")
+
+
+def journey(deployment):
+    """Follows the page about journeys, and lets the standby's Gitea lose its repositories."""
+    deployment.switch("app", "east")
+    create, *rest = guide_blocks(ROOT / "docs/guides/drill-journeys.md")
+    deployment.follow([create])
+    (deployment.dir / "drill.token").write_text(deployment.on("east", "cat drill.token"))
+    for site in SITE_OF.values():
+        deployment.put(site, deployment.dir / "drill.token", "/root")
+        # The hosts have neither a resolver nor the test's authority.
+        deployment.on(site, f"echo {ADDRESS['west']} {NAME} >> /etc/hosts; cat {deployment.dir}/web-ca.crt >> /etc/ssl/certs/ca-certificates.crt")
+    deployment.follow(rest)
+    hide = "/etc/systemd/system/gitea.service.d/hide.conf"
+    deployment.on("west", f"printf '[Service]\\nTemporaryFileSystem=/var/lib/gitea/data/gitea-repositories/drill\\n' > {hide}; systemctl daemon-reload")
+    deployment.settle()
+    require("journey" in deployment.biplane("drill start app --stay 5s", code=1), "the drill must name the journey")
+    deployment.on("west", f"rm {hide}; systemctl daemon-reload")
+    require("drill" in deployment.biplane("ready app", code=1), "`ready` must name the failed drill")
+    print("ok     a journey passes, and fails on a standby that lacks its repository")
+
+
+def deploy(deployment, users):
+    deployment.follow(guide_blocks(ROOT / "docs/guides/applications.md"))
+    deployment.settle()
+    expect_nothing_amiss(users, "a new version")
+    print("ok     a new version is deployed as the manual says")
+
+
+def prove(deployment, name, moves, is_quick):
+    application = APPLICATIONS[name]
+    users = application.users(deployment)
+    planned_moves(deployment, users, moves)
+    restarts(deployment, application)
+    site_loss(deployment, users)
+    if name == "gitea":
+        if not is_quick:
+            deploy(deployment, users)
+        journey(deployment)
+    return True
