@@ -18,9 +18,9 @@ use super::wire::{self, Reply, SILENCE, Stream};
 /// Owners, modes, times, links of both kinds, ACLs, extended attributes, special and sparse files.
 const KEPT: &str = "-rlHogDtpAXS";
 /// rsync reaches its other end through a program. This one prints the arguments, and then connects rsync to
-/// descriptor 3, which the first shell has taken from its standard input.
+/// descriptor 3, which the first shell has taken from its standard input. Like `ssh`, it must end when the other end does.
 const START: &str = "exec rsync \"$@\" 3<&0 </dev/null";
-const TRANSPORT: &str = "sh -c 'echo $* >&3; cat <&3 & exec cat >&3' sh";
+const TRANSPORT: &str = "sh -c 'echo $* >&3; exec 4<&0; cat <&4 >&3 & exec cat <&3' sh";
 /// rsync's exit status if files vanished while it ran, as they do in any live tree.
 const VANISHED: i32 = 24;
 const OUTPUT_BYTES: usize = 4 << 10;

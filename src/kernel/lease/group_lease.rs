@@ -426,6 +426,17 @@ impl GroupLease {
             .filter(|it| self.active() == Some((&it.plane, it.epoch)))
     }
 
+    /// Returns the active plane, if the check of its processes fails.
+    pub(crate) fn with_broken_processes(&self) -> Option<&PlaneName> {
+        let (plane, epoch) = self.active()?;
+        let mut failures = self
+            .seats
+            .values()
+            .filter(|it| it.processes.is_some())
+            .filter_map(|it| it.unwell.as_ref());
+        failures.any(|it| it.epoch == epoch).then_some(plane)
+    }
+
     /// Records an agent's report, unless a later one has overtaken it.
     pub(crate) fn note_processes(&mut self, holder: &Holder, report: ProcessReport) -> LeaseResult {
         if self.active() != Some((&report.plane, report.epoch)) {

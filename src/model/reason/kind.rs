@@ -11,6 +11,8 @@ labelled! {
         AdviceClosestName = "advice_closest_name",
         AdviceList = "advice_list",
         AdviceReadStale = "advice_read_stale",
+        ApplicationBroken = "application_broken",
+        ApplicationNotStarted = "application_not_started",
         ApprovedAuthor = "approved_author",
         CatchUpTimedOut = "catch_up_timed_out",
         DatabaseCatchUpTimedOut = "database_catch_up_timed_out",

@@ -83,6 +83,8 @@ pub(super) struct Database {
     writing_since: Mutex<Option<Instant>>,
     /// Whether the last reading showed a primary.
     was_primary: AtomicBool,
+    /// Whether the last step was a `follow` that succeeded.
+    has_followed: AtomicBool,
     /// Held for reading by each step that changes the server.
     steps: RwLock<()>,
     /// The index of the last order that this process has carried out.
@@ -138,6 +140,7 @@ impl Database {
             unwritable: Mutex::default(),
             writing_since: Mutex::default(),
             was_primary: AtomicBool::new(false),
+            has_followed: AtomicBool::new(false),
             steps: RwLock::default(),
             obeyed: Mutex::default(),
         })

@@ -29,6 +29,8 @@ const DROP_IN: &str = "biplane.conf";
 const POLL: Duration = Duration::from_millis(50);
 /// Time between two looks at the drop-ins, and at whether the units exist.
 const GUARD_EVERY: Duration = Duration::from_secs(10);
+/// The number of restarts by systemd after which a start has failed, so that users need not wait for `start_timeout`.
+const RESTARTS_IN_START: u32 = 3;
 /// Timeout of one request for the health page.
 const HEALTH_TIMEOUT: Duration = Duration::from_secs(4);
 
@@ -165,6 +167,11 @@ impl Units {
             };
             let awaited = match states.iter().find(|(_, state)| !is_up(*state)) {
                 Some((unit, state)) => {
+                    if *state == UnitState::Activating && Self::keeps_crashing(unit).await {
+                        return Err(format!(
+                            "{unit} keeps crashing; `journalctl -u {unit}` there says why"
+                        ));
+                    }
                     if *state == UnitState::Down && !self.has_job(unit).await {
                         // Its job may have ended between the two questions.
                         if self::states(std::slice::from_ref(unit))
@@ -251,6 +258,13 @@ impl Units {
                 && values(unit, "NRestarts").all(|it| it == "0")
         };
         if shown.split("\n\n").any(is_restarted) { Ok(()) } else { Err(failure) }
+    }
+
+    /// `reset-failed` has set the count of restarts to zero.
+    async fn keeps_crashing(unit: &String) -> bool {
+        let shown = systemctl(&["show", "--property=NRestarts"], [unit]).await.unwrap_or_default();
+        values(&shown, "NRestarts")
+            .any(|it| it.parse().is_ok_and(|count: u32| count >= RESTARTS_IN_START))
     }
 
     async fn has_job(&self, unit: &String) -> bool {

@@ -110,14 +110,14 @@ def site_loss(deployment, users):
         until("every user to be served", lambda: len({it.stores for it in users.writes if it.began > struck + 1}) == len(set(users.ACTS.values())))
         users.rest()
         users.patience = 70
-        stores = deployment.get("/v1/switchovers")[0]["data_loss"]["stores"]
+        stores = deployment.get("/v1/switchovers")[0]["data"]["stores"]
         missing = users.missing()
         beyond = [it for it in missing if not struck - max(seconds(stores[store]["bound"]) for store in it.stores) <= it.acknowledged <= struck + 1]
         require(missing and not beyond, f"Biplane reported {stores}, and of {len(missing)} missing writes these are outside: {beyond}")
     until("the alarm about the files", lambda: deployment.rejoin() and any("biplane files" in it["text"] for it in deployment.get("/v1/alarms")))
-    until("the count of the files", lambda: deployment.get("/v1/switchovers")[0]["data_loss"]["stores"]["files"].get("lost"))
+    until("the count of the files", lambda: deployment.get("/v1/switchovers")[0]["data"]["stores"]["files"].get("lost"))
     sets = json.loads(deployment.on(site, "biplane files restore /etc/biplane/agent.toml --json"))
-    counted = deployment.get("/v1/switchovers")[0]["data_loss"].get("transactions", 0)
+    counted = deployment.get("/v1/switchovers")[0]["data"].get("transactions", 0)
     # The database's last transactions are saved too, but only its administrator can replay them.
     left = users.missing()
     require(all("db" in it.stores for it in left) and len(left) <= counted, f"missing after the restore: {left}, with {counted} transactions lost")
@@ -135,9 +135,10 @@ def journey(deployment):
     deployment.follow([create])
     (deployment.dir / "drill.token").write_text(deployment.on("east", "cat drill.token"))
     for site in SITE_OF.values():
-        deployment.put(site, deployment.dir / "drill.token", "/root")
+        for file in "drill.token", "web-ca.crt":
+            deployment.put(site, deployment.dir / file, "/root")
         # The hosts have neither a resolver nor the test's authority.
-        deployment.on(site, f"echo {ADDRESS['west']} {NAME} >> /etc/hosts; cat {deployment.dir}/web-ca.crt >> /etc/ssl/certs/ca-certificates.crt")
+        deployment.on(site, f"echo {ADDRESS['west']} {NAME} >> /etc/hosts; cat web-ca.crt >> /etc/ssl/certs/ca-certificates.crt")
     deployment.follow(rest)
     hide = "/etc/systemd/system/gitea.service.d/hide.conf"
     deployment.on("west", f"printf '[Service]\\nTemporaryFileSystem=/var/lib/gitea/data/gitea-repositories/drill\\n' > {hide}; systemctl daemon-reload")

@@ -22,7 +22,7 @@ AWAIT_A_DRILL = {"capacity_never_shown", "crossings_untested", "mirror_idle"}
 # The hosts run no SSH server. This copies the files to where `scp FILE... root@ADDRESS:` would.
 SCP = """#!/bin/bash -e
 host=${!#} && host=${host#root@}
-cp -r "${@:2:$#-2}" "$(dirname "$0")/root-of-${host%:}/"
+cp -r "${@:2:$#-2}" "$(dirname "$0")/../root-of-${host%:}/"
 """
 
 
@@ -70,6 +70,12 @@ class Deployment(Hosts):
                 for name in re.split(", | and ", place):
                     self.on(SITE_OF[name], block)
 
+    def boot(self, site):
+        super().boot(site)
+        home = self.dir / f"root-of-{ADDRESS[site]}"
+        home.unlink(missing_ok=True)
+        home.symlink_to(f"/proc/{self.init_of(site)}/root/root")
+
     def prepare_operator(self):
         """Gives the operator's machine what the guide expects: the program and its package."""
         tools = self.dir / "bin"
@@ -77,8 +83,6 @@ class Deployment(Hosts):
         (tools / "biplane").symlink_to(self.binary)
         (tools / "scp").write_text(SCP)
         (tools / "scp").chmod(0o755)
-        for site in SITE_OF.values():
-            (tools / f"root-of-{ADDRESS[site]}").symlink_to(f"/proc/{self.init_of(site)}/root/root")
         (self.dir / "biplane_0_all.deb").touch()
 
     def start_authority(self):

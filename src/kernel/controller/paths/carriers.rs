@@ -322,6 +322,10 @@ impl Survey<'_> {
         let plane = target.plane;
         if self.is_stopped(target, leg, failure) {
             let text = reasons::standby_service_stopped(&path, plane);
+            // It stays stopped, so no later evidence could be better than a drill's.
+            if self.ledger.groups().get(target.group).is_some_and(|it| it.drilled.is_some()) {
+                return Finding::note(topic, text);
+            }
             return Finding::unproven(topic, text, "only a drill can prove this path");
         }
         let why = failure.to_string();

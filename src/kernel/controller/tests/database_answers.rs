@@ -28,6 +28,7 @@ fn unadopted(max_loss: MaxLoss) -> Fixture {
     };
     let mut cluster = exclusive();
     cluster.groups.get_mut(&shop()).unwrap().database = Some(Box::new(Database {
+        others: BTreeMap::new(),
         name: web(),
         engine: EngineKind::Postgresql,
         endpoints: addresses(5432),
@@ -68,7 +69,13 @@ fn tell(f: &mut Fixture, at: &str, state: DatabaseState, replication: Option<Rep
         key: String::new(),
         marks: BTreeSet::new(),
     });
-    f.log(Command::Database { request: f.key(), holder: agent(at), group: shop(), report });
+    f.log(Command::Database {
+        stores: BTreeMap::new(),
+        request: f.key(),
+        holder: agent(at),
+        group: shop(),
+        report,
+    });
 }
 
 fn tell_primary(f: &mut Fixture, guarantee: Option<MaxLoss>, lag_ms: Option<u64>) {

@@ -181,6 +181,7 @@ impl Bench {
             AgentOutput::Keep { .. } => {}
             AgentOutput::ReadState { .. }
             | AgentOutput::Report { .. }
+            | AgentOutput::Processes(_)
             | AgentOutput::AskPeer(_) => {
                 panic!("this group has no database")
             }

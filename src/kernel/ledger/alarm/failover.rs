@@ -10,7 +10,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 use biplane_model::{
-    Field, GroupName, HealthState, PlaneName, Reason, ServiceName, SwitchoverId,
+    Field, GroupName, HealthState, PlaneName, Reason, ReasonKind, ServiceName, SwitchoverId,
     VerificationResult, reasons, whole_ms,
 };
 
@@ -128,7 +128,9 @@ fn start_text(ledger: &Ledger, switchover: &Switchover) -> Reason {
     if switchover.is_failback() {
         return reasons::failback_started(&group, &from, &to, &cause);
     }
-    let why = seen_down(ledger, switchover).unwrap_or_else(|| cause.clone());
+    let why =
+        seen_down(ledger, switchover).filter(|_| !cause.is_kind(ReasonKind::ApplicationBroken));
+    let why = why.unwrap_or_else(|| cause.clone());
     reasons::failover_started(&group, &from, &to, &why)
 }
 

@@ -77,6 +77,7 @@ fn open_ask(ledger: &mut Ledger, entry: &mut Entry, round: QuestionId, moved: Mo
     let plane = from.as_ref().and_then(|from| ledger.settings.plane_index(from));
     let checks = plane.map(|at| ledger.failed_checks(&moved.group, at, Evidence::Ballots(round)));
     let cause = from.map_or_else(|| facts.source.reason(), |from| facts.source.cause(&from));
+    let cause = ledger.broken_application(&moved.group).unwrap_or(cause);
     let cause = cause.with_detail(FailedCheck::brief(&checks.unwrap_or_default()));
     let id = AskId { index: entry.index, nth: entry.approvals_opened };
     entry.approvals_opened += 1;

@@ -4,7 +4,7 @@
 use std::collections::BTreeMap;
 use std::time::Duration;
 
-use biplane_model::{DATABASE_TEXT, GroupName};
+use biplane_model::{DATABASE_TEXT, GroupName, Reason, reasons};
 
 use super::user_hold::release_if_started;
 use crate::lease::{Holder, ProcessOrder, ProcessReport, ProcessState};
@@ -20,6 +20,12 @@ impl Ledger {
         group: &GroupName,
     ) -> impl Iterator<Item = &ProcessReport> + use<'_> {
         self.tenure(group).into_iter().flat_map(|lease| lease.processes())
+    }
+
+    /// Returns the cause of a failover if that is the application. Observers know only that its store's agent is not ready.
+    pub(crate) fn broken_application(&self, group: &GroupName) -> Option<Reason> {
+        self.database(group)?;
+        Some(reasons::application_broken(group, self.tenure(group)?.with_broken_processes()?))
     }
 
     /// Returns the processes that a planned move of `moving` stops, each with its group.

@@ -72,7 +72,8 @@ fn ratify(
         (facts.frozen, facts.target_drained) = (None, None);
     }
     let from = ledger.settings.other_plane(&moved.to).unwrap_or(&route.plane).clone();
-    let cause = facts.source.cause(&from);
+    let cause =
+        ledger.broken_application(&moved.group).unwrap_or_else(|| facts.source.cause(&from));
     let (kind, by) = kind_and_author(ledger, &moved.group, facts.mode());
     let drill = ledger.rehearsed(&moved.group).filter(|_| facts.source.rehearsed);
     let origin = match ledger.failed_target(&moved.group, Evidence::Ballots(round)) {

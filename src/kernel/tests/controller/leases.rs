@@ -93,7 +93,10 @@ impl Agent {
                     let acts = [(group("shop"), (self.plane.clone(), epoch))].into();
                     let holder = self.holder.clone();
                     let unwell = BTreeMap::new();
-                    trio.ask_action(controller, Action::Started { holder, acts, unwell });
+                    trio.ask_action(
+                        controller,
+                        Action::Started { processes: BTreeMap::new(), holder, acts, unwell },
+                    );
                 }
                 HolderAction::Start { .. } => break,
                 HolderAction::Stop { .. } => self.hold.stopped(),
@@ -119,7 +122,7 @@ impl Agent {
         let acts = [(group("shop"), (self.plane.clone(), epoch))].into();
         let holder = self.holder.clone();
         let unwell = BTreeMap::new();
-        trio.ask_action(2, Action::Started { holder, acts, unwell });
+        trio.ask_action(2, Action::Started { processes: BTreeMap::new(), holder, acts, unwell });
     }
 
     pub(super) fn acts(&self, now: Moment) -> bool {

@@ -234,6 +234,7 @@ pub(crate) fn hooked(mut cluster: Cluster, replication: bool) -> Cluster {
         || Replication { program: program(), max_lag: ms(500), within: secs(4), every: secs(2) };
     cluster.groups.get_mut(&group("shop")).expect("it is there").hooks = Hooks {
         wake: None,
+        journey: None,
         before: Some(program()),
         after: Some(program()),
         replication: replication.then(lag),

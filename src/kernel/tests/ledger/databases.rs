@@ -1,5 +1,6 @@
 //! Tests of databases: which reports let a switchover stop the primary and promote the standby.
 
+mod applications;
 mod members;
 mod moves;
 mod orders;
@@ -7,6 +8,7 @@ mod promotions;
 mod restarts;
 mod takeovers;
 
+pub(super) use applications::story_of_applications;
 use biplane_kernel::lease::{
     Database, DatabaseReport, Proof, Rejoin, ReplicationReport, TenureError,
 };
@@ -38,6 +40,7 @@ fn with_database(rejoin: Rejoin) -> Cluster {
         rejoin,
         within: secs(10),
         peer: true,
+        others: BTreeMap::new(),
     }));
     cluster
 }
@@ -109,7 +112,13 @@ impl TestLedger {
         }
         let holder = holder(report.plane.as_str(), 1);
         let request = key(1, self.counter);
-        Command::Database { request, holder, group: group("shop"), report: Box::new(report) }
+        Command::Database {
+            request,
+            holder,
+            group: group("shop"),
+            report: Box::new(report),
+            stores: BTreeMap::new(),
+        }
     }
 
     /// Logs an agent's report, and returns its refusal, if any.

@@ -286,6 +286,7 @@ fn later_stories(mut each: impl FnMut(&str, Vec<u8>)) {
     ways_in::story_of_all_gateways(&mut each);
     standby::story_of_site_drills(&mut each);
     databases::story_of_failed_restart(&mut each);
+    databases::story_of_applications(&mut each);
 }
 
 #[test]
@@ -323,6 +324,7 @@ fn there_is_a_golden_file_for_each_command() {
         Command::Started { .. } => "started",
         Command::Return { .. } => "return",
         Command::Database { .. } => "database",
+        Command::JourneyCalled { .. } => "journey-called",
         Command::Rejoin { .. } => "rejoin",
         Command::Order { .. } => "order",
         Command::RemoveHolder { .. } => "remove-holder",
@@ -371,7 +373,7 @@ fn there_is_a_golden_file_for_each_command() {
     story_4(&mut each);
     later_stories(&mut each);
     let reported: BTreeSet<&str> = all.iter().map(|(_, command)| name(command)).collect();
-    assert_eq!(reported.len(), 67);
+    assert_eq!(reported.len(), 68);
     for (file, command) in all {
         assert!(file.starts_with(name(&command)), "{file}");
     }

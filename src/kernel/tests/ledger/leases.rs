@@ -90,7 +90,13 @@ impl TestLedger {
     pub(super) fn started_command(&mut self, holder: &Holder, at: &str, counter: u64) -> Command {
         let request = self.next_key();
         let acts = [(group("shop"), (plane(at), Epoch { generation: 1, counter }))].into();
-        Command::Started { request, holder: holder.clone(), acts, unwell: BTreeMap::new() }
+        Command::Started {
+            request,
+            holder: holder.clone(),
+            acts,
+            unwell: BTreeMap::new(),
+            processes: BTreeMap::new(),
+        }
     }
 
     pub(super) fn started(&mut self, holder: &Holder, at: &str, counter: u64) -> Outcome {

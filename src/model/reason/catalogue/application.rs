@@ -5,9 +5,11 @@ use super::entry::{Entry, build, catalogue};
 catalogue! {
     application_apart(group, plane, database, other) =
         "{group} is on {plane}, and its database {database} on {other}, so each query crosses between the sites";
+    application_broken(group, plane) = "the check of {group} fails on {plane}; its agent's log says why";
     application_drill_failed(drill, why) = "drill {drill} failed, and none has passed since: {why}";
     application_follower_failed(group, why) = "{group}, which follows this group, does not serve there: {why}";
     application_follower_lags(group, why) = "{group} follows this group, and its data is not ready: {why}";
+    application_move_failed(switchover, why) = "switchover {switchover} failed: {why}";
     application_not_started(group, plane, why) = "{group} did not start on {plane}[: {why}]";
     application_not_stopped(group, plane, why) = "{group} did not stop cleanly on {plane}, so it stays there[: {why}]";
     application_stop_unconfirmed(group, plane, within_ms) =

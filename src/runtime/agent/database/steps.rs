@@ -42,8 +42,11 @@ impl Database {
         if hook == HookKind::Deactivate && !self.can(hook) {
             return false;
         }
+        // `follow` is repeated until the standby streams, which after a first copy of files can take hours.
+        let has_followed =
+            self.has_followed.swap(false, Ordering::Relaxed) && hook == HookKind::Follow;
         let repeats = locked(&self.failure).as_ref().is_some_and(|(failed, _)| *failed == hook);
-        if !repeats {
+        if !repeats && !has_followed {
             tracing::info!(group = %self.group, hook = hook.as_str(), "{}", order.reason);
         }
         if stops && self.is_left_alone() && self.is_open() {
@@ -61,7 +64,10 @@ impl Database {
         if succeeded && matches!(hook, HookKind::Activate | HookKind::Follow) {
             self.note_interruption(false);
         }
-        self.record_result(hook, result, !stops && !kill.is_cancelled());
+        self.has_followed.store(succeeded && hook == HookKind::Follow, Ordering::Relaxed);
+        if !(succeeded && has_followed) {
+            self.record_result(hook, result, !stops && !kill.is_cancelled());
+        }
         succeeded
     }
 

@@ -1,6 +1,6 @@
 //! The readiness checks that rest on drills.
 
-use biplane_model::{PlaneName, Reason, WallTime, reasons};
+use biplane_model::{PlaneName, Reason, ReasonKind, WallTime, reasons};
 
 use super::super::finding::{Finding, ReadinessResult, ReadinessTopic};
 use super::super::survey::Survey;
@@ -41,6 +41,18 @@ impl Inspector<'_> {
             } else {
                 Finding::note(ReadinessTopic::Standby, text)
             });
+        }
+        let last = ledger
+            .last_switchover(group.name)
+            .filter(|it| it.to == *group.standby && it.drill.is_none());
+        if let Some(last) = last.filter(|it| it.outcome.mentions(ReasonKind::ApplicationNotStarted))
+        {
+            let text = reasons::application_move_failed(&last.id, &last.outcome);
+            findings.push(Finding::no(
+                ReadinessTopic::Standby,
+                text,
+                "repair the cause, and run `biplane drill start GROUP`",
+            ));
         }
         if let Some(passed) = proofs.and_then(|it| it.isolated.as_ref()) {
             findings.push(self.isolated(group, passed));

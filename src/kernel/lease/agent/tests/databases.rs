@@ -1,6 +1,7 @@
 //! Tests of one agent with a scripted database server, standby and log.
 
 mod duties;
+mod processes;
 mod tending;
 
 use biplane_model::{Concern, ConcernKind, DatabaseRole, EngineKind, LocalFacts, MaxLoss};
@@ -42,6 +43,8 @@ impl Host {
             kept: None,
             promotions: None,
             catch_up: None,
+            others: BTreeMap::new(),
+            files_rejoin: false,
             name: biplane_model::ServiceName::new("orders").unwrap(),
             engine: EngineKind::Hooks,
             endpoints: BTreeMap::new(),
@@ -65,6 +68,7 @@ impl Host {
             timeout: ms(200),
             keep: false,
             since: 0,
+            processes: None,
             database: Some(Box::new(database)),
         };
         let now = Moment::from_micros(1_000_000);
@@ -150,18 +154,26 @@ impl Host {
                 self.run(hook);
                 AgentInput::HookEnded { group, hook, well: true }
             }
-            AgentOutput::ReadState { group } => {
-                AgentInput::ServerRead { group, state: self.server.clone(), local: self.local }
-            }
+            AgentOutput::ReadState { group } => AgentInput::ServerRead {
+                group,
+                state: self.server.clone(),
+                local: self.local,
+                stores: BTreeMap::new(),
+            },
             AgentOutput::Keep { group, epoch } => AgentInput::Kept { group, epoch },
             AgentOutput::AskPeer(request) if self.peer_answers => {
                 let role = DatabaseRole::Standby;
                 let state =
                     DatabaseState { role, position: Some(self.received), ..self.server.clone() };
                 let promised = request.renewal.is_some();
-                AgentInput::PeerReplied(Box::new(PeerReply { request: *request, promised, state }))
+                AgentInput::PeerReplied(Box::new(PeerReply {
+                    request: *request,
+                    promised,
+                    state,
+                    stores: BTreeMap::new(),
+                }))
             }
-            AgentOutput::Report { group, report } if self.log_accepts => {
+            AgentOutput::Report { group, report, .. } if self.log_accepts => {
                 self.logged = Some((*report).clone());
                 AgentInput::Reported { group, report }
             }

@@ -49,7 +49,10 @@ fn report_unhealthy(trio: &mut Trio, agent: &Agent, stopped: bool) {
     let unwell = Unwell { plane: agent.plane.clone(), epoch, stopped };
     let holder = agent.holder.clone();
     let unwell = [(group("shop"), unwell)].into();
-    let reply = trio.ask_action(2, Action::Started { holder, acts: BTreeMap::new(), unwell });
+    let reply = trio.ask_action(
+        2,
+        Action::Started { processes: BTreeMap::new(), holder, acts: BTreeMap::new(), unwell },
+    );
     assert!(matches!(&reply, Response::Leases { refused } if refused.is_empty()), "{reply:?}");
     trio.run(ms(100));
 }

@@ -23,7 +23,13 @@ fn second_tells(book: &mut TestLedger, report: DatabaseReport) -> bool {
     let Command::Database { request, group, report, .. } = book.report_command(report) else {
         panic!("a report")
     };
-    let command = Command::Database { request, holder: holder("second", 1), group, report };
+    let command = Command::Database {
+        request,
+        holder: holder("second", 1),
+        group,
+        report,
+        stores: BTreeMap::new(),
+    };
     book.settle(command) == Outcome::Leases { refused: BTreeMap::new() }
 }
 

@@ -150,6 +150,7 @@ fn undone_move_holds_its_users_until_the_source_runs_again() {
         holder: Holder { name: HolderName::new("db-2").unwrap(), run: Run(1) },
         acts: [(shop(), (plane("east"), epoch(&f)))].into(),
         unwell: BTreeMap::new(),
+        processes: BTreeMap::new(),
     });
     assert!(f.cx.ledger.holds_for_moves().is_empty());
     assert!(f.cx.ledger.revision() > revision, "gateways must get a new table");

@@ -35,7 +35,7 @@ fn reply_to_another_process_does_not_uphold_the_guarantee() {
             let holder = Holder { run, ..holder() };
             let request = PeerRequest { holder, group: shop(), epoch: epoch(1), renewal: None };
             let state = DatabaseState { role: DatabaseRole::Standby, ..host.server.clone() };
-            let reply = PeerReply { request, promised: false, state };
+            let reply = PeerReply { request, promised: false, state, stores: BTreeMap::new() };
             host.put(AgentInput::PeerReplied(Box::new(reply)));
             host.pass(250);
         }

@@ -1,0 +1,54 @@
+//! Tests of an agent that runs an application's processes beside its database.
+
+use super::*;
+use crate::lease::{ProcessLimits, ProcessOrder, ProcessState};
+
+impl Host {
+    fn with_processes() -> Self {
+        let mut host = Self::primary(FIVE_SECONDS);
+        host.agent.add_processes(&shop(), ProcessLimits { start: ms(45_000), stop: ms(45_000) });
+        host.order_processes(None, false);
+        assert_eq!(std::mem::take(&mut host.ran), [HookKind::Start]);
+        host
+    }
+
+    fn order_processes(&mut self, awaited_by: Option<u64>, stop: bool) {
+        self.entry.processes = Some(ProcessOrder { awaited_by, stop });
+        self.put(AgentInput::Followed([(shop(), self.entry.clone())].into()));
+        self.pass(1_000);
+    }
+
+    fn reported_processes(&self) -> (ProcessState, Option<u64>) {
+        let last = self.outputs.iter().rev().find_map(|it| match it {
+            AgentOutput::Processes(reports) => reports.get(&shop()),
+            _ => None,
+        });
+        last.map(|it| (it.state, it.answers)).unwrap()
+    }
+}
+
+#[test]
+fn planned_stop_leaves_the_primary_running_and_is_taken_back() {
+    let mut host = Host::with_processes();
+    host.order_processes(Some(7), true);
+    assert_eq!(
+        (host.reported_processes(), host.writes()),
+        ((ProcessState::Stopped, Some(7)), true)
+    );
+    host.order_processes(Some(7), false);
+    assert_eq!(host.reported_processes(), (ProcessState::Running, Some(7)));
+    assert_eq!(host.ran, [HookKind::Stop, HookKind::Start]);
+}
+
+#[test]
+fn failed_stop_is_reported_once_and_a_failed_start_is_repeated() {
+    let mut host = Host::with_processes();
+    host.hooks_fail = true;
+    host.order_processes(Some(7), true);
+    assert_eq!(host.reported_processes(), (ProcessState::StopFailed, Some(7)));
+    host.order_processes(Some(7), false);
+    assert_eq!(host.reported_processes(), (ProcessState::StartFailed, Some(7)));
+    host.hooks_fail = false;
+    host.pass(3_000);
+    assert_eq!(host.reported_processes(), (ProcessState::Running, Some(7)));
+}

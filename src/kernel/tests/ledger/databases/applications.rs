@@ -1,0 +1,178 @@
+//! Tests of a group with a database, files and processes: each store's loss, the planned stop, and a drill's journey.
+
+use biplane_kernel::drill::{self, DrillKind, FaultRequest};
+use biplane_kernel::lease::{Store, StoreReport};
+use biplane_kernel::switchover::HoldStage;
+use biplane_model::{DrillId, Verdict};
+use serde_json::json;
+
+use super::*;
+
+const A_MINUTE: MaxLoss = MaxLoss::AtMost(Duration::from_secs(60));
+
+impl TestLedger {
+    /// Returns a ledger whose standby has the database up to 90, and copy 7 of the files.
+    fn application() -> Self {
+        let mut cluster = with_database(Rejoin::Ask);
+        let shop = cluster.groups.get_mut(&group("shop")).unwrap();
+        shop.hooks.journey = Some(
+            serde_json::from_value(json!({ "program": ["/journey"], "timeout_ms": 1000 })).unwrap(),
+        );
+        let database = shop.database.as_mut().unwrap();
+        let files =
+            Database { engine: EngineKind::Files, max_loss: A_MINUTE, ..(**database).clone() };
+        database.others.insert(service("files"), Store::of(&files));
+        let mut book = Self::empty();
+        book.log(vec![Command::Raise { ruleset: ARBITER_SINCE }]);
+        book.log(vec![Command::Configure(Box::new(cluster))]);
+        for at in ["east", "west"] {
+            book.register(&holder(at, 1), at, "shop");
+        }
+        book.all_report("web=uu stats=uu");
+        book.tell_with_files(server("west", DatabaseRole::Standby, 90), 7);
+        book.tell_with_files(primary(Some(FIVE_SECONDS), 250), 8);
+        book
+    }
+
+    /// Returns a report in which the files have the database's role, and are at this copy.
+    fn files_command(&mut self, report: DatabaseReport, copy: u64) -> Command {
+        let mut files =
+            StoreReport::new(DatabaseState { position: Some(copy), ..report.state.clone() }, None);
+        let progress = json!({ "max_loss": A_MINUTE, "history": "first", "position": 7, "lag_ms": 900, "age_ms": 900 });
+        files.progress =
+            report.replication.as_ref().map(|_| serde_json::from_value(progress).unwrap());
+        let all = [
+            (service("web"), StoreReport::new(report.state.clone(), None)),
+            (service("files"), files),
+        ];
+        let mut command = self.report_command(report);
+        if let Command::Database { stores, .. } = &mut command {
+            stores.extend(all);
+        }
+        command
+    }
+
+    fn tell_with_files(&mut self, report: DatabaseReport, copy: u64) {
+        let command = self.files_command(report, copy);
+        assert_eq!(self.settle(command), Outcome::Leases { refused: BTreeMap::new() });
+    }
+
+    fn processes_command(&mut self, state: &str, answers: Option<u64>) -> Command {
+        let mut command = self.started_command(&holder("east", 1), "east", 1);
+        let epoch = Epoch { generation: 1, counter: 1 };
+        let report = json!({
+            "seq": self.counter, "plane": "east", "epoch": epoch, "state": state, "answers": answers,
+            "start_within_ms": 45_000, "stop_within_ms": 45_000,
+        });
+        if let Command::Started { processes, .. } = &mut command {
+            processes.insert(group("shop"), serde_json::from_value(report).unwrap());
+        }
+        command
+    }
+
+    fn tell_processes(&mut self, state: &str, answers: Option<u64>) {
+        let command = self.processes_command(state, answers);
+        assert_eq!(self.settle(command), Outcome::Leases { refused: BTreeMap::new() });
+    }
+
+    fn start_drill(&mut self) -> DrillId {
+        self.counter += 1;
+        let command = DrillCommand {
+            fault: FaultRequest::default(),
+            request: key(1, self.counter),
+            by: "ann".to_owned(),
+            kind: DrillKind::Switch,
+            group: group("shop"),
+            goal_ms: None,
+            stay_ms: 0,
+            overrides: BTreeSet::new(),
+            reason: String::new(),
+        };
+        let Outcome::Drill(id) = self.settle(Command::Drill(command)) else { panic!("a drill") };
+        id
+    }
+}
+
+pub(in super::super) fn story_of_applications(mut each: impl FnMut(&str, Vec<u8>)) {
+    let mut book = TestLedger::application();
+    let drill = book.start_drill();
+    let commands = [
+        ("database-with-stores", book.files_command(primary(Some(FIVE_SECONDS), 250), 9)),
+        ("started-with-processes", book.processes_command("running", None)),
+        ("journey-called", Command::JourneyCalled { drill, passed: 0, failure: None }),
+    ];
+    for (file, command) in commands {
+        let bytes = golden(&format!("{file}.json"), &book.entry(vec![command]));
+        each(file, bytes.clone());
+        book.ledger.apply(book.ledger.index() + 1, 1, &bytes);
+    }
+    assert_eq!(book.ledger.drills().kept[&drill].journey.as_ref().unwrap().passed, 1);
+    assert_eq!(Ledger::from_bytes(&book.ledger.to_bytes()), Ok(book.ledger));
+}
+
+#[test]
+fn planned_move_waits_for_the_last_copy_of_the_files() {
+    let mut book = TestLedger::application();
+    let (id, fence) = book.fence_east(Kind::Planned);
+    let after = |at, role| DatabaseReport { fence: Some(fence), ..server(at, role, 120) };
+    book.tell_with_files(after("east", DatabaseRole::Stopped), 9);
+    book.tell_with_files(after("west", DatabaseRole::Standby), 8);
+    assert!(!book.promotes(id, fence), "only the database is complete");
+    book.tell_with_files(after("west", DatabaseRole::Standby), 9);
+    assert!(book.promotes(id, fence));
+}
+
+#[test]
+fn failover_bounds_each_store_and_needs_the_files_that_were_guaranteed() {
+    let mut book = TestLedger::application();
+    let (id, fence) = book.fence_east(Kind::Forced);
+    let standby =
+        DatabaseReport { fence: Some(fence), ..server("west", DatabaseRole::Standby, 95) };
+    book.tell_with_files(standby.clone(), 6);
+    assert!(!book.promotes(id, fence), "the standby has lost a copy");
+    book.tell_with_files(standby, 7);
+    assert!(book.promotes(id, fence));
+    let data = book.ledger.switchovers()[&id].handover.data.clone().unwrap();
+    let bounds = ["web", "files"].map(|it| data.stores[&service(it)].bound);
+    assert_eq!((data.bound, bounds), (Some(A_MINUTE), [Some(FIVE_SECONDS), Some(A_MINUTE)]));
+}
+
+#[test]
+fn users_of_a_cancelled_move_wait_until_the_processes_run_again() {
+    let mut book = TestLedger::application();
+    book.tell_processes("running", None);
+    let Outcome::Switchover(id, _) = book.switch(Kind::Planned, "shop", "west") else {
+        panic!("accepted")
+    };
+    book.log(vec![Command::HoldUsers { switchover: id, stage: HoldStage::Stop }]);
+    let order = |book: &TestLedger| book.ledger.lease_entries()[&group("shop")].processes.unwrap();
+    let awaited = order(&book).awaited_by;
+    assert!(order(&book).stop && awaited.is_some());
+    book.tell_processes("stop-failed", awaited);
+    book.step(id, Event::Abandon, None);
+    assert_eq!((book.state(id), order(&book).stop), (State::Undone, false));
+    book.tell_processes("starting", awaited);
+    assert_eq!(book.ledger.holds_for_moves()[&group("shop")].for_ms, 60_000);
+    book.tell_processes("running", awaited);
+    assert!(book.ledger.holds_for_moves().is_empty());
+}
+
+#[test]
+fn journey_that_fails_before_the_move_moves_nothing() {
+    let mut book = TestLedger::application();
+    let drill = book.start_drill();
+    // A new leader may repeat a call.
+    for failure in [None, Some(Reason::from("repeated"))] {
+        book.log(vec![Command::JourneyCalled { drill, passed: 0, failure }]);
+    }
+    assert_eq!(book.ledger.drills().kept[&drill].state, drill::State::Leaving);
+    book.log(vec![Command::JourneyCalled { drill, passed: 1, failure: Some(Reason::from("404")) }]);
+    assert_eq!(
+        (book.ledger.drills().kept[&drill].verdict, book.last("shop")),
+        (Some(Verdict::Failed), None)
+    );
+    assert!(
+        book.ledger.groups()[&group("shop")].failed_drill.is_none(),
+        "the standby was not tried"
+    );
+}
