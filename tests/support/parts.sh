@@ -296,6 +296,7 @@ part differential $CAMPAIGNS alone 'build tools' tests/campaign differential --b
 part users $CAMPAIGNS alone 'build tools' tests/campaign users errors slow calm --rounds 1 --seconds 120 --binary "$biplane"
 part slowdowns $CAMPAIGNS alone 'build tools' tests/campaign slowdowns 2 20 --binary "$biplane"
 part mediawiki $CAMPAIGNS alone 'build tools' tests/campaign production mediawiki --moves 4 --binary "$biplane"
+part gitea-hooks $CAMPAIGNS alone 'build tools' tests/campaign production gitea hooks --binary "$biplane"
 part standby $CAMPAIGNS alone 'build tools' tests/campaign production standby --binary "$biplane"
 for benchmark in 'outage 1' 'decision 5' 'console 1' 'grants 5' 'comparison-cost 1' 'endurance 1 2000' 'scale 1 2000' 'load 1'; do
     # shellcheck disable=SC2086 # a name and its numbers

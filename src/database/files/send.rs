@@ -89,7 +89,7 @@ pub async fn restore(
 impl Files {
     /// Runs until the future is dropped.
     pub(super) async fn keep_sending(self: &Arc<Self>) {
-        let (mut due, mut served) = (Instant::now(), None);
+        let (mut due, mut served, mut has_copied) = (Instant::now(), None, false);
         let mut changes = self.standing.subscribe();
         loop {
             let standing = changes.borrow_and_update().clone();
@@ -100,7 +100,9 @@ impl Files {
             }
             if let Some(standing) = standing.filter(|it| it.is_adopted && Instant::now() >= due) {
                 let pause = self.copy_if_source(&standing).await;
-                due = Instant::now() + pause;
+                // The agent may have read no position before the first copy began, and then needs a second one for its guarantee.
+                let is_steady = std::mem::replace(&mut has_copied, pause > PAUSE_MIN);
+                due = Instant::now() + if is_steady { pause } else { pause.min(PAUSE_MIN) };
             }
             let next = if Instant::now() < due { due } else { Instant::now() + PAUSE_MIN };
             tokio::select! {

@@ -9,6 +9,7 @@ import time
 from dataclasses import dataclass
 from pathlib import Path
 
+import stores
 from application_users import GiteaUsers, WikiUsers
 from deployment import NAME, guide_blocks
 from faults import power_loss
@@ -110,10 +111,10 @@ def site_loss(deployment, users):
         until("every user to be served", lambda: len({it.stores for it in users.writes if it.began > struck + 1}) == len(set(users.ACTS.values())))
         users.rest()
         users.patience = 70
-        stores = deployment.get("/v1/switchovers")[0]["data"]["stores"]
+        losses = deployment.get("/v1/switchovers")[0]["data"]["stores"]
         missing = users.missing()
-        beyond = [it for it in missing if not struck - max(seconds(stores[store]["bound"]) for store in it.stores) <= it.acknowledged <= struck + 1]
-        require(missing and not beyond, f"Biplane reported {stores}, and of {len(missing)} missing writes these are outside: {beyond}")
+        beyond = [it for it in missing if not struck - max(seconds(losses[store]["bound"]) for store in it.stores) <= it.acknowledged <= struck + 1]
+        require(missing and not beyond, f"Biplane reported {losses}, and of {len(missing)} missing writes these are outside: {beyond}")
     until("the alarm about the files", lambda: deployment.rejoin() and any("biplane files" in it["text"] for it in deployment.get("/v1/alarms")))
     until("the count of the files", lambda: deployment.get("/v1/switchovers")[0]["data"]["stores"]["files"].get("lost"))
     sets = json.loads(deployment.on(site, "biplane files restore /etc/biplane/agent.toml --json"))
@@ -156,9 +157,15 @@ def deploy(deployment, users):
     print("ok     a new version is deployed as the manual says")
 
 
-def prove(deployment, name, moves, is_quick):
-    application = APPLICATIONS[name]
+def prove(deployment, name, moves, words):
+    application, is_quick = APPLICATIONS[name], words == ["quick"]
+    if words == ["hooks"]:
+        stores.hooks(deployment)
+        return True
     users = application.users(deployment)
+    if words[:1] == ["files"]:
+        stores.measure_tree(deployment, users, int(words[1]))
+        return True
     planned_moves(deployment, users, moves)
     restarts(deployment, application)
     site_loss(deployment, users)

@@ -130,7 +130,7 @@ def raise_budget(deployment):
 
 def run_part(deployment, options):
     if options.part in application.APPLICATIONS:
-        return application.prove(deployment, options.part, options.moves, is_quick=options.names == ["quick"])
+        return application.prove(deployment, options.part, options.moves, options.names)
     if options.part == "ordinary":
         return partial.ordinary_day(deployment, int(*options.names or [3600]))
     if options.part == "partial":
