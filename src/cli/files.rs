@@ -114,10 +114,7 @@ fn carry_out(
             })?;
             let (moved, plane) = (count - restored.left, restored.plane);
             let left = (restored.left > 0).then(|| {
-                format!(
-                    "; {} stay here, because {plane} has other files of these names",
-                    restored.left
-                )
+                format!("; {} stay here, because {plane} has files of these names", restored.left)
             });
             (
                 Some(moved),
@@ -155,7 +152,9 @@ fn text(all: &[Listed], agent: &Path, shown: usize) -> String {
         if all.iter().all(|it| it.moved.is_none()) {
             text += &format!("to bring them back: biplane files restore {agent}\n");
         }
-        text += &format!("to delete a set:    biplane files discard {agent} SET\n");
+        text += "A file stays here if the active plane has one of its name, even an older one.\n";
+        text += "Compare the two, and copy this one there by hand if you want it.\n";
+        text += &format!("to delete a set for good: biplane files discard {agent} SET\n");
     }
     text
 }

@@ -27,7 +27,7 @@ const BASIC: &[Section] = &[
     },
     Section {
         title: "Maintain",
-        commands: &["database", "certificate", "backup", "restore", "upgrade"],
+        commands: &["database", "files", "certificate", "backup", "restore", "upgrade"],
     },
 ];
 

@@ -30,7 +30,7 @@ use biplane_io::telemetry::Metrics;
 use biplane_kernel::lease::{
     Agent, AgentInput, AgentOutput, Holder, HookKind, LeaseEntry, PeerRequest, Run,
 };
-use biplane_model::{Epoch, GroupName, HolderName, Moment};
+use biplane_model::{Concern, ConcernKind, Epoch, GroupName, HolderName, Moment};
 use biplane_net::identity::IdentityError;
 
 use crate::config::{AgentFile, AgentSettings};
@@ -535,9 +535,11 @@ impl RunningAgent {
         let Some(database) = self.held.databases.get(&group).cloned() else { return };
         let into = self.input_sender.clone();
         let disk = self.disk.concern();
+        let units = self.held.groups.get(&group).and_then(|it| it.problem());
+        let units = units.map(|why| Concern::new(ConcernKind::Error, why, ""));
         self.spawn(async move {
             let mut state = database.noted_state().await;
-            state.concerns.extend(disk);
+            state.concerns.extend(disk.into_iter().chain(units));
             let (local, stores) = (database.local_facts(), database.store_reports());
             let _ = into.send(AgentInput::ServerRead { group, state, local, stores }).await;
         });

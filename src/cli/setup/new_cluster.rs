@@ -73,8 +73,7 @@ pub(crate) fn run(args: InitArgs, context: &Context) -> Result<Exit, Failure> {
             let next =
                 "give three hosts at three sites: --controllers a=ADDRESS,b=ADDRESS,c=ADDRESS";
             let site = PublicSite::new(address, &options.members, site_options);
-            advice.before =
-                format!("put your ports and health pages into {dir}/cluster.toml, then run");
+            advice.before = format!("read {dir}/cluster.toml, then run");
             "then install the hosts: docs/guides/production.md".clone_into(&mut advice.after);
             site.map_err(|what| Failure::usage(what, next))?.init(options)
         }

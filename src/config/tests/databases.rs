@@ -65,8 +65,10 @@ fn mistakes_in_a_database_get_one_error_with_advice() {
         (with_orders("[groups.orders]\nkind = 'shared'"), "has one primary"),
         (with_orders("[groups.orders]\nreplication.program = ['/lag']"), "write `max_loss`"),
         (
-            with_orders(&format!("[databases.b]\ngroup = 'orders'\nengine = 'mysql'\n{ENDPOINTS}")),
-            "has the database `orders` already",
+            with_orders(&format!(
+                "[databases.b]\ngroup = 'orders'\nengine = 'patroni'\n{ENDPOINTS}"
+            )),
+            "no other store can share its group",
         ),
         (edited("kind = \"shared\"", "kind = 'exclusive'\nlease.on_loss = 'peer'"), "needs a data"),
     ] {

@@ -23,6 +23,7 @@ const START: &str = "exec rsync \"$@\" 3<&0 </dev/null";
 const TRANSPORT: &str = "sh -c 'echo $* >&3; exec 4<&0; cat <&4 >&3 & exec cat <&3' sh";
 /// rsync's exit status if files vanished while it ran, as they do in any live tree.
 const VANISHED: i32 = 24;
+/// Maximum size of what is kept of rsync's messages.
 const OUTPUT_BYTES: usize = 4 << 10;
 const OUTPUT_GRACE: Duration = Duration::from_millis(200);
 

@@ -206,7 +206,8 @@ async fn returning_source_sets_its_own_files_aside_and_they_can_come_back() {
     east.write("both", "east");
     fs::create_dir(east.path("repo/refs")).unwrap();
     west.activate().await;
-    west.write("both", "west");
+    // Both hosts share one clock here. With the same size and stamp, rsync would take the two for one.
+    west.write("both", "the west");
     fs::remove_file(west.path("deleted")).unwrap();
 
     east.standing.rejoins = false;
@@ -226,7 +227,7 @@ async fn returning_source_sets_its_own_files_aside_and_they_can_come_back() {
     assert_eq!(restore(&east.files.settings, &set, &east.standing.other).await, Ok(1));
     assert_eq!(
         [west.read("repo/upload").unwrap(), west.read("both").unwrap()],
-        ["only east", "west"]
+        ["only east", "the west"]
     );
     assert!(west.path("repo/refs").is_dir());
     assert_eq!(east.set_aside(), named(&[("both", "east")]));

@@ -27,6 +27,7 @@ pub(super) const SILENCE: Duration = Duration::from_secs(30);
 const NAME: &str = "files.biplane.invalid";
 /// The fewest characters of a secret.
 const SECRET_MIN: usize = 24;
+/// Maximum size of one message between two agents.
 const FRAME_BYTES: usize = 256 << 10;
 /// The PKCS #8 encoding of an Ed25519 key, up to its seed (RFC 8410).
 const KEY_PREFIX: [u8; 16] =

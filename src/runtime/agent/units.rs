@@ -7,6 +7,7 @@ use std::collections::BTreeSet;
 use std::io::{self, ErrorKind};
 use std::path::{Path, PathBuf};
 use std::sync::Mutex;
+use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 
 use biplane_model::{GroupName, Url};
@@ -42,6 +43,8 @@ pub(super) struct Units {
     triggered: Mutex<Option<BTreeSet<String>>>,
     /// Why the units could not be started here, or could start without a lease.
     problem: Mutex<Option<String>>,
+    /// Whether this process has started or checked the units.
+    has_acted: AtomicBool,
     outbound: Outbound,
 }
 
@@ -111,7 +114,14 @@ fn permit(unit: &str) -> PathBuf {
 impl Units {
     pub(super) fn new(group: GroupName, settings: ApplicationSettings) -> Self {
         let outbound = Outbound::new(Names::of_system(), None);
-        Self { group, settings, triggered: Mutex::default(), problem: Mutex::default(), outbound }
+        Self {
+            group,
+            settings,
+            triggered: Mutex::default(),
+            problem: Mutex::default(),
+            has_acted: AtomicBool::new(false),
+            outbound,
+        }
     }
 
     pub(super) fn problem(&self) -> Option<String> {
@@ -150,13 +160,9 @@ impl Units {
 
     /// Starts the units, and waits until they serve. `progress` gets what it is waiting for.
     pub(super) async fn start(&self, progress: &Mutex<String>) -> Result<(), String> {
-        let (units, all) = (&self.settings.units, self.all().await);
-        let permitted = std::fs::create_dir_all(PERMITS)
-            .and_then(|()| all.iter().try_for_each(|it| std::fs::write(permit(it), "")));
-        permitted.map_err(|error| format!("cannot write to {PERMITS}: {error}"))?;
-        // A unit that has failed too often would refuse to start.
-        let _ = systemctl(&["reset-failed"], units).await;
-        systemctl(&["start", "--no-block"], units).await.map_err(|error| error.why)?;
+        let units = &self.settings.units;
+        self.has_acted.store(true, Ordering::Relaxed);
+        self.launch(units).await?;
         let began = Instant::now();
         loop {
             let states = states(units).await?;
@@ -194,6 +200,17 @@ impl Units {
             }
             sleep(POLL.max(began.elapsed() / 20)).await;
         }
+    }
+
+    /// Permits all units, and has systemd start these.
+    async fn launch(&self, units: &[String]) -> Result<(), String> {
+        let all = self.all().await;
+        let permitted = std::fs::create_dir_all(PERMITS)
+            .and_then(|()| all.iter().try_for_each(|it| std::fs::write(permit(it), "")));
+        permitted.map_err(|error| format!("cannot write to {PERMITS}: {error}"))?;
+        // A unit that has failed too often would refuse to start.
+        let _ = systemctl(&["reset-failed"], units).await;
+        systemctl(&["start", "--no-block"], units).await.map(drop).map_err(|error| error.why)
     }
 
     fn forbid(all: &[String]) -> Result<(), String> {
@@ -241,6 +258,13 @@ impl Units {
     /// Checks that the units serve. One that an administrator or a package is restarting counts as well.
     pub(super) async fn check(&self) -> Result<(), String> {
         let units = &self.settings.units;
+        // An agent that has taken over a running application may have been given further units.
+        if !self.has_acted.swap(true, Ordering::Relaxed) {
+            let added = Vec::from_iter(units.iter().filter(|it| !permit(it).exists()).cloned());
+            if !added.is_empty() {
+                return self.launch(&added).await;
+            }
+        }
         let failure =
             match states(units).await?.into_iter().find(|(_, state)| *state != UnitState::Active) {
                 Some((unit, _)) => format!("{unit} is not active"),
@@ -280,7 +304,9 @@ impl Units {
             // A redirect, such as to a login, shows as much as a page.
             Ok(Ok(200..400)) => Ok(()),
             Ok(Ok(status)) => Err(format!("{page} answers with status {status}")),
-            Ok(Err(why)) => Err(format!("{page}: {why}")),
+            Ok(Err(why)) => {
+                Err(format!("{page}: {why}; does the application listen at that address?"))
+            }
             Err(_) => Err(format!("{page} does not answer within {} s", HEALTH_TIMEOUT.as_secs())),
         }
     }

@@ -150,6 +150,23 @@ def journey(deployment):
     print("ok     a journey passes, and fails on a standby that lacks its repository")
 
 
+def broken_standby(deployment, users):
+    """The standby's application cannot start, and then its directory is replaced by an empty one."""
+    standby, broken = OTHER[deployment.planes()["app"]], "/etc/systemd/system/gitea.service.d/broken.conf"
+    deployment.on(standby, f"printf '[Service]\\nExecStartPre=/bin/false\\n' > {broken}; systemctl daemon-reload")
+    users.are_acting.set()
+    deployment.biplane("switch app", code=1)
+    expect_nothing_amiss(users, "a move that returns")
+    require("keeps crashing" in deployment.biplane("ready app", code=1), "`ready` must name the failed start")
+    deployment.on(standby, f"rm {broken}; systemctl daemon-reload; mv /var/lib/gitea /var/lib/lost; mkdir /var/lib/gitea")
+    until("the alarm about the directory", lambda: any("not mounted" in it["text"] for it in deployment.get("/v1/alarms")))
+    deployment.on(standby, "mkdir -p /var/lib/gitea/.biplane; rm -f /var/lib/gitea/.biplane/id")
+    until("a move", lambda: deployment.biplane(f"switch app --to {standby}"), every=3)
+    deployment.settle()
+    expect_nothing_amiss(users, "a replaced directory")
+    print("ok     a move returns from a standby that cannot start, and a replaced directory is filled again")
+
+
 def deploy(deployment, users):
     deployment.follow(guide_blocks(ROOT / "docs/guides/applications.md"))
     deployment.settle()
@@ -171,6 +188,7 @@ def prove(deployment, name, moves, words):
     site_loss(deployment, users)
     if name == "gitea":
         if not is_quick:
+            broken_standby(deployment, users)
             deploy(deployment, users)
         journey(deployment)
     return True

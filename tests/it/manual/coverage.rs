@@ -17,6 +17,7 @@ const NOTATION: &str = "nothing to run: a diagram or a format";
 const DRIVERS: &str = "tests/it/drivers sets up the real server in this way";
 const KUBERNETES: &str = "run by tests/campaigns/kubernetes/run";
 const STANDBY: &str = "run by tests/campaigns/production/standby.py; the output is not compared";
+const STORES: &str = "tests/campaigns/production does the same with Gitea";
 const PACKAGE: &str = "run by tests/campaigns/package/run";
 
 /// The blocks that no tour runs: the page, a part of the block's text, and the reason.
@@ -29,6 +30,9 @@ const LISTED: &[(&str, &str, &str)] = &[
     ("databases", "ERROR on west", "sample output, not compared"),
     ("deployment", "ROUND TRIP", "sample output, not compared"),
     ("docs/index", "cargo install", BY_HAND),
+    ("files", "biplane files list", STORES),
+    ("files", "mkdir -p", STORES),
+    ("files", "btrfs subvolume", STORES),
     ("docs/concepts", "controllers a, b, c", NOTATION),
     ("drivers", "biplane driver --check", "run by tests/it/drivers"),
     ("drivers", "systemctl enable", "run by tests/it/cluster/systemd.rs"),
@@ -151,10 +155,11 @@ fn named(manual: &Manual) -> Vec<(&Excerpt, &'static str)> {
         assert_eq!(coverage(block, &named), None, "{}", block.fault("remove it from LISTED"));
         named.push((block, reason));
     }
+    let pages = ["production", "stateless", "moving-address", "applications", "drill-journeys"];
     let production = manual
         .blocks
         .iter()
-        .filter(|block| block.page == "production" || block.page == "moving-address");
+        .filter(|block| pages.contains(&block.page.as_str()) && block.text.starts_with("# on "));
     named.extend(production.map(|block| (block, "run by tests/campaigns/production")));
     named
 }

@@ -180,7 +180,12 @@ impl Ledger {
             .store(&settings.name)
             .or(Some(&standby.report.state))
             .filter(|it| it.role == DatabaseRole::Standby)?;
-        settings.others.iter().find_map(|(name, store)| {
+        // While one store is no standby, the lag of all grows.
+        let mut stores = Vec::from_iter(&settings.others);
+        stores.sort_by_key(|(name, _)| {
+            standby.store(name).is_some_and(|it| it.role == DatabaseRole::Standby)
+        });
+        stores.into_iter().find_map(|(name, store)| {
             if let Some((plane, _)) = status.servers.iter().find(|(_, it)| it.store(name).is_none())
             {
                 return Some(reasons::store_not_reported(name, plane));

@@ -228,7 +228,7 @@ pub(crate) fn end_drill(
         note_drilled(ledger, &drill.group);
     }
     // A drill that never began its move has found nothing out about the other plane.
-    if verdict == Verdict::Failed
+    if matches!(verdict, Verdict::Failed | Verdict::Interrupted)
         && drill.away.is_some()
         && ledger.ruleset() >= ARBITER_SINCE
         && let Some(state) = ledger.groups.drill_mut(&drill.group, DrillKey(()))

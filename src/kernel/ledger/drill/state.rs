@@ -12,7 +12,7 @@ use crate::ledger::store::store;
 
 pub type Drills = RecordHistory<DrillId, Drill>;
 
-/// A drill that failed after it had begun to move its group. It is kept until a later one passes.
+/// A drill that failed or was interrupted after it had begun to move its group. It is kept until a later one passes.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct FailedDrill {
     pub id: DrillId,

@@ -25,7 +25,17 @@ impl Ledger {
     /// Returns the cause of a failover if that is the application. Observers know only that its store's agent is not ready.
     pub(crate) fn broken_application(&self, group: &GroupName) -> Option<Reason> {
         self.database(group)?;
-        Some(reasons::application_broken(group, self.tenure(group)?.with_broken_processes()?))
+        match self.processes(group).find(|it| it.state == ProcessState::StartFailed) {
+            Some(report) => Some(reasons::application_broken(group, &report.plane, &report.error)),
+            None => {
+                let plane = self.tenure(group)?.with_broken_processes()?;
+                Some(reasons::application_broken(
+                    group,
+                    plane,
+                    &Some("its agent's check fails, and that agent's log says how"),
+                ))
+            }
+        }
     }
 
     /// Returns the processes that a planned move of `moving` stops, each with its group.

@@ -13,7 +13,7 @@ const HEALTHY: &str = "web=uu imap=uu";
 /// The commands that no operator can give: those of admins, controllers and agents.
 const NOT_OF_OPERATORS: &str = "reconfigure members token upgrade configure config-text tick report faults observer-lost \
     users-fail impact trial-failed way-in withdraw hold-users question ballot decide advance ask ask-over alarms notified logins-failed register \
-    started return database outrank forget-seats dissolve hook-ended wake-ended lag scheduled freeze-window lost cut-short \
+    started return database outrank forget-seats dissolve hook-ended wake-ended journey-called lag scheduled freeze-window lost cut-short \
     standby compared relieve ask-device confirm device-failed raise rewind-time slow";
 
 /// Returns a healthy ledger in which `protected` has `two_persons`. If that is `mail`, it follows `shop`.

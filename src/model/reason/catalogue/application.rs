@@ -5,8 +5,8 @@ use super::entry::{Entry, build, catalogue};
 catalogue! {
     application_apart(group, plane, database, other) =
         "{group} is on {plane}, and its database {database} on {other}, so each query crosses between the sites";
-    application_broken(group, plane) = "the check of {group} fails on {plane}; its agent's log says why";
-    application_drill_failed(drill, why) = "drill {drill} failed, and none has passed since: {why}";
+    application_broken(group, plane, why) = "{group} does not work on {plane}[: {why}]";
+    application_drill_failed(drill, why) = "drill {drill} did not pass, and none has since: {why}";
     application_follower_failed(group, why) = "{group}, which follows this group, does not serve there: {why}";
     application_follower_lags(group, why) = "{group} follows this group, and its data is not ready: {why}";
     application_move_failed(switchover, why) = "switchover {switchover} failed: {why}";

@@ -2,7 +2,7 @@
 
 use biplane_kernel::drill::{self, DrillKind, FaultRequest};
 use biplane_kernel::lease::{Store, StoreReport};
-use biplane_kernel::switchover::HoldStage;
+use biplane_kernel::switchover::{HoldStage, HookProgram};
 use biplane_model::{DrillId, Verdict};
 use serde_json::json;
 
@@ -15,9 +15,8 @@ impl TestLedger {
     fn application() -> Self {
         let mut cluster = with_database(Rejoin::Ask);
         let shop = cluster.groups.get_mut(&group("shop")).unwrap();
-        shop.hooks.journey = Some(
-            serde_json::from_value(json!({ "program": ["/journey"], "timeout_ms": 1000 })).unwrap(),
-        );
+        shop.hooks.journey =
+            Some(HookProgram { program: vec!["/journey".to_owned()], timeout: secs(1) });
         let database = shop.database.as_mut().unwrap();
         let files =
             Database { engine: EngineKind::Files, max_loss: A_MINUTE, ..(**database).clone() };
