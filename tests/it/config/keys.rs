@@ -52,7 +52,7 @@ pub(super) fn read(file: &str, content: &Table) -> Result<String, Faults> {
         "node" => format!("{:?}", config::parse_node(name, &text)?),
         "observer" => format!("{:?}", config::parse_observer(name, &text)?),
         "gateway" => format!("{:?}", config::parse_gateway_file(name, &text)?),
-        "agent" => format!("{:?}", config::parse_agent(name, &text)?),
+        "agent" => format!("{:?}", config::parse_agent_file(name, &text)?),
         "driver" => format!("{:?}", config::parse_driver(name, &text)?),
         "client" => format!("{:?}", config::parse_client(name, &text)?),
         _ => panic!("`{file}` is not one of {FILES:?}"),
