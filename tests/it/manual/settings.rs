@@ -15,6 +15,9 @@ use super::pages::{Excerpt, Manual, root, spans};
 const SNIPPETS: &[(&str, &str, &str)] = &[
     ("access-control", "certificate =", "client"),
     ("agents", "controllers =", "agent"),
+    ("applications", "units =", "agent"),
+    ("applications", "valkey-hooks", "agent"),
+    ("files", "paths =", "agent"),
     ("alerting", "secret =", "node"),
     ("alerting", "# controller.toml", "node"),
     ("public-sites", "[[listen]]", "gateway"),
@@ -212,14 +215,16 @@ fn check(place: &str, snippet: Table) -> Vec<Fault> {
     let mut file = base(kind);
     // A database implies a group of its name.
     let databases = nested.get("databases").and_then(Value::as_table);
-    if kind == "cluster" && databases.is_some_and(|it| it.contains_key("cache")) {
-        file["groups"].as_table_mut().unwrap().remove("cache");
-        file["services"].as_table_mut().unwrap().remove("cache-service");
+    for (group, service) in [("cache", "cache-service"), ("db", "db")] {
+        if kind == "cluster" && databases.is_some_and(|it| it.contains_key(group)) {
+            file["groups"].as_table_mut().unwrap().remove(group);
+            file["services"].as_table_mut().unwrap().remove(service);
+        }
     }
     merge(&mut file, nested);
     let (name, text) = (Path::new(kind), file.to_string());
     let faults = match kind {
-        "agent" => config::parse_agent(name, &text).err(),
+        "agent" => config::parse_agent_file(name, &text).err(),
         "client" => config::parse_client(name, &text).err(),
         "driver" => config::parse_driver(name, &text).err(),
         "gateway" => config::parse_gateway(name, &text).err(),
