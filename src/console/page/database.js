@@ -49,7 +49,8 @@ export function lossFigure({ data }) {
 
 function storeLossWords([name, { engine, bound, lost, saved }]) {
   if (lost == null) return `Of ${name}, ${bound ? `it lost ${limit(bound)}` : "the loss has no known bound"}.`;
-  return `Of ${name}, only the old plane had ${count(lost, engine === "files" ? "file" : "transaction")}${saved ? `, saved on its host in ${saved}` : ""}.`;
+  const own = count(lost, engine === "files" ? "file" : "transaction");
+  return `Of ${name}, only the old plane had ${own}${saved ? `, saved on its host in ${saved}` : ""}.`;
 }
 
 /** Says where the lost writes are, and who has accepted their loss. */

@@ -252,6 +252,15 @@ impl Tree {
     /// rest aside. Returns the number of files that were set aside, and whether the copy has changed anything.
     pub(super) fn settle(&self, shared: &mut Shared) -> io::Result<Settled> {
         let displaced = self.own("displaced");
+        // The source can be emptied just after it has looked whether it is.
+        if self.is_empty()? && displaced.is_dir() {
+            for entry in fs::read_dir(&displaced)? {
+                let name = entry?.file_name();
+                if name != DRILL_FILE {
+                    fs::rename(displaced.join(&name), self.root.join(&name))?;
+                }
+            }
+        }
         let (mut known, mut directories, mut set_aside) = (Vec::new(), Vec::new(), 0);
         let before = shared.versions.len();
         walk(&displaced, |path, file| {
