@@ -67,13 +67,19 @@ fn with_user(world: &World, args: &[&str]) -> (Option<i32>, String, Vec<UserOutc
 fn wrong_upstream_blocks_readiness_and_planned_switchovers_until_fixed() {
     let world = World::steady();
     ready_says(&world, 0, "reaches west");
-    for (host, fault) in
-        [("127.0.0.13", "cannot reach west at 127.0.0.13"), ("127.0.0.11", "of west leads to east")]
-    {
+    let faults = [
+        ("127.0.0.13", "cannot reach west at 127.0.0.13"),
+        ("127.0.0.11", "of west leads to east"),
+    ];
+    for (host, fault) in faults {
         set_west_upstream(&world, host);
         let output = ready_says(&world, 1, fault);
         assert!(output.contains("next: ") && output.contains("`upstream`"), "{output}");
         assert!(one_line(&run_ok(&world, &["status"])).contains(fault));
+    }
+    for (host, fault) in faults {
+        set_west_upstream(&world, host);
+        ready_says(&world, 1, fault);
         for args in [&["drill", "start", "shop", "--stay", "1s"][..], &["switch", "shop"]] {
             let (code, output, received) = with_user(&world, args);
             assert!(code == Some(1) && output.contains(fault), "{args:?}: {output}");
@@ -88,12 +94,14 @@ fn wrong_upstream_blocks_readiness_and_planned_switchovers_until_fixed() {
     };
     gauge("0");
     set_west_upstream(&world, "127.0.0.12");
-    ready_says(&world, 0, "no record of users on west");
-    gauge("1");
+    let repaired = ready_says(&world, 1, "reaches west");
+    assert!(repaired.contains("did not pass, and none has since"), "{repaired}");
+    assert!(repaired.contains("no record of users on west"), "{repaired}");
     let (code, output, received) = with_user(&world, &["drill", "start", "shop", "--stay", "1s"]);
     assert!(code == Some(0) && received.contains(&UserOutcome::Plane(WEST)), "{output}");
     assert_eq!(world.api().get("/v1/drills/last").unwrap()["verification"]["result"], "verified");
     ready_says(&world, 0, "west last served users at");
+    gauge("1");
 }
 
 #[test]
