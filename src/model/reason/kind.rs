@@ -93,7 +93,9 @@ mod tests {
 
     #[test]
     fn every_kind_is_recognised_in_its_legacy_sentence_and_in_no_other() {
-        for kind in ReasonKind::ALL {
+        // No older controller knows these two, so none sends their sentences.
+        let new = [ReasonKind::ApplicationBroken, ReasonKind::ApplicationNotStarted];
+        for kind in ReasonKind::ALL.into_iter().filter(|it| !new.contains(it)) {
             let fields = catalogue::find(kind.as_str()).unwrap().fields.iter();
             let fields = fields.map(|name| ((*name).into(), Reason::from(format!("<{name}>"))));
             let reason = Reason::of_kind(kind.as_str().into(), fields.collect());
