@@ -43,7 +43,7 @@ const SETS_MAX: usize = 1_000;
 /// Time between two looks at the markers and at what is set aside.
 const INSPECT_EVERY: Duration = Duration::from_secs(1);
 
-/// What the controllers say about a store of files.
+/// A store's settings and lease, from the controllers' lease table.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Standing {
     pub own: Address,

@@ -171,7 +171,7 @@ impl Files {
                 settled.set_aside
             );
         }
-        // What an emptied source lacks was perhaps lost, and not deleted.
+        // An empty source may have lost its files rather than deleted them.
         let is_in_doubt = incoming.is_empty && !is_empty;
         self.live(|it| {
             if is_in_doubt { it.emptied.insert(name.clone()) } else { it.emptied.remove(&name) }

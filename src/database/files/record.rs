@@ -1,4 +1,4 @@
-//! What the engine keeps in the agent's `data_dir`.
+//! The engine's record in the agent's `data_dir`.
 
 use std::collections::BTreeMap;
 use std::io::ErrorKind;
@@ -26,7 +26,7 @@ pub(super) struct Record {
     /// Present if this host's files are the originals in `history`.
     pub(super) source: Option<Source>,
     pub(super) paths: BTreeMap<String, PathRecord>,
-    /// What this host has set aside since it was the source.
+    /// The files that this host has set aside since it was the source.
     pub(super) fork: Option<Fork>,
 }
 
@@ -44,7 +44,7 @@ pub(super) struct PathRecord {
     pub(super) marker: String,
     /// The last complete copy that was sent or received.
     pub(super) copy: Option<u64>,
-    /// Whatever has not changed since this time on this host's clock was on both hosts.
+    /// A file that has not changed since this time on this host's clock was on both hosts.
     pub(super) shared_until: Nanos,
 }
 

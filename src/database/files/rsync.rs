@@ -27,7 +27,7 @@ const VANISHED: i32 = 24;
 const OUTPUT_BYTES: usize = 4 << 10;
 const OUTPUT_GRACE: Duration = Duration::from_millis(200);
 
-/// What a transfer does to the receiver's directory.
+/// The effect of a transfer on the receiver's directory.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Mode {
     Mirror,
@@ -38,7 +38,7 @@ impl Mode {
     /// Returns the options on which both ends must agree.
     fn options(self) -> Vec<String> {
         let own = match self {
-            // A file can change twice in a second and keep its size. What is deleted last survives an interrupted copy.
+            // A file can change twice in a second and keep its size. Deletions come last, so an interrupted copy makes none.
             Self::Mirror => ["--modify-window=-1", "--delete-delay"].as_slice(),
             Self::AddMissing => &["--ignore-existing", "--omit-dir-times", "--remove-source-files"],
         };

@@ -4,7 +4,7 @@
 use biplane_model::{Epoch, PlaneName};
 use serde::{Deserialize, Serialize};
 
-/// What the controllers want of the processes on the active plane.
+/// The controllers' order for the processes on the active plane.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[cfg_attr(feature = "schemas", derive(schemars::JsonSchema))]
 #[non_exhaustive]

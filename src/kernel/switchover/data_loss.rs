@@ -31,7 +31,7 @@ pub struct DataLoss {
     pub stores: BTreeMap<ServiceName, StoreLoss>,
 }
 
-/// What one store loses.
+/// The loss of one store.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[cfg_attr(feature = "schemas", derive(schemars::JsonSchema))]
 #[non_exhaustive]

@@ -1,4 +1,4 @@
-//! The application that `biplane init --public-site` is told about, and its tables in the files.
+//! The options of `biplane init --public-site` that describe the application, and the tables that they produce.
 
 use std::net::{IpAddr, SocketAddr};
 

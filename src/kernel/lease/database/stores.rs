@@ -31,7 +31,7 @@ pub struct Store {
 /// The reports about all stores of one agent and group. Empty if its only store is a database server.
 pub type StoreReports = BTreeMap<ServiceName, StoreReport>;
 
-/// What an agent knows about one store.
+/// An agent's report about one store.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Hash, Serialize, Deserialize)]
 #[cfg_attr(feature = "schemas", derive(schemars::JsonSchema))]
 #[non_exhaustive]

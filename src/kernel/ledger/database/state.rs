@@ -26,7 +26,7 @@ pub struct Logged<T> {
     pub holder: Holder,
     pub at: LedgerTime,
     pub wall: WallTime,
-    /// What the same log entry says about each store. Since ruleset 14.
+    /// The reports about each store, from the same log entry. Since ruleset 14.
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
     pub stores: StoreReports,
 }
