@@ -120,7 +120,7 @@ pub struct Files {
     changing: Mutex<()>,
     live: Mutex<Live>,
     standing: watch::Sender<Option<Standing>>,
-    /// Ends the pause before the next copy.
+    /// Begins a new copy at once.
     hurry: Notify,
 }
 

@@ -99,7 +99,12 @@ impl Files {
                 due = Instant::now();
             }
             if let Some(standing) = standing.filter(|it| it.is_adopted && Instant::now() >= due) {
-                let pause = self.copy_if_source(&standing).await;
+                // Users wait for the copy after the last write, so an earlier one must not delay it.
+                let pause = tokio::select! {
+                    biased;
+                    () = self.hurry.notified() => continue,
+                    pause = self.copy_if_source(&standing) => pause,
+                };
                 // The agent may have read no position before the first copy began, and then needs a second one for its guarantee.
                 let is_steady = std::mem::replace(&mut has_copied, pause > PAUSE_MIN);
                 due = Instant::now() + if is_steady { pause } else { pause.min(PAUSE_MIN) };

@@ -47,14 +47,19 @@ def measure_tree(deployment, users, count):
     print(f"       {count} files: a copy takes {files_of(deployment)['copy_ms'] / 1000:.1f} s; lag up to {lag:.0f} s; {load[0]:.0f} and {load[1]:.0f} % of a core; {memory:.0f} MiB")
     print("      ", next(it for it in deployment.biplane("switch app --dry-run").splitlines() if "users wait" in it))
     users.are_acting.set()
-    deployment.biplane("switch app --to west")
+    deployment.biplane("switch app --to west --no-wait")
+    move = lambda: deployment.get("/v1/switchovers")[0]
+    until("the move to end", lambda: move()["state"] in ("done", "undone", "stuck"), seconds=150 * minutes, every=1)
+    require(move()["state"] == "done", f"the move has not succeeded: {move()}")
+    at = {it["step"]: it["wall"] for it in move()["steps"]}
+    print(f"       its steps: {at}")
     time.sleep(5)
     users.rest()
     require(not users.errors and not users.missing(), f"failed: {users.errors}")
     print(f"ok     in a planned move, users waited up to {users.longest_wait:.1f} s")
 
 
-def add_store(deployment, name, port, script, hooks):
+def add_store(deployment, name, port, script, hooks, more=""):
     for site in PLANES:
         deployment.on(site, "mkdir -p /usr/share/biplane")
         deployment.put(site, ROOT / f"config/{script}-hooks", "/usr/share/biplane")
@@ -62,7 +67,7 @@ def add_store(deployment, name, port, script, hooks):
         deployment.on(site, f'cat >> /etc/biplane/agent.toml <<END\n[databases.{name}]\nengine = "hooks"\ngroup = "app"\n{keys}END')
     endpoints = ", ".join(f'{site} = "{ADDRESS[site]}:{port}"' for site in PLANES)
     with open(deployment.dir / "prod/cluster.toml", "a") as file:
-        file.write(f'[databases.{name}]\nengine = "hooks"\ngroup = "app"\nendpoints = {{ {endpoints} }}\n')
+        file.write(f'[databases.{name}]\nengine = "hooks"\ngroup = "app"\nendpoints = {{ {endpoints} }}\n{more}')
 
 
 def start_valkey(deployment):
@@ -100,7 +105,7 @@ def start_btrfs(deployment):
             sed -i 's/^units = \\[/&"snapshots", /' /etc/biplane/agent.toml""")
     deployment.on("east", "btrfs subvolume create /srv/app/live && echo 'primary first' > /srv/app/role")
     deployment.on("west", "echo standby > /srv/app/role")
-    add_store(deployment, "volume", 22, "btrfs", "state activate deactivate fence follow")
+    add_store(deployment, "volume", 22, "btrfs", "state activate deactivate fence follow", 'max_loss = "1m"\n')
 
 
 def hooks(deployment):

@@ -231,6 +231,7 @@ impl Driver<'_> {
                             Reason::default(),
                         );
                     }
+                    CatchUp::Waiting(_) if self.awaits_last_copy(switchover) => {}
                     CatchUp::Waiting(why) => self.fencing.note_no_active_plane(self.cx, id, why),
                     CatchUp::Late(why) if switchover.graceful() || database => {
                         self.go_back_or_wait(switchover, why);
@@ -241,6 +242,19 @@ impl Driver<'_> {
             (TargetHealth::Up(_) | TargetHealth::Waiting, _) => {}
             (TargetHealth::NotUp(why), _) => self.go_back_or_wait(switchover, why),
         }
+    }
+
+    /// Returns whether the last copy of a planned move's files is within its usual time, and gateways
+    /// still hold the users. That is no reason for an alarm.
+    fn awaits_last_copy(&mut self, switchover: &Switchover) -> bool {
+        let copy = self.cx.ledger.copy_time(&switchover.group).filter(|_| switchover.graceful());
+        let Some(copy) = copy else { return false };
+        let quiet = (copy * 2).min(crate::ledger::limits::USERS_HELD_FOR_RESTART);
+        let due = self.fencing.stopped_at(self.cx, switchover.id) + quiet;
+        if self.cx.now < due {
+            self.fencing.wait_until(switchover.id, due.min(self.cx.now + limits::RESEND));
+        }
+        self.cx.now < due
     }
 
     /// Returns whether the target has enough of the data of the source, which has stopped.

@@ -130,10 +130,8 @@ pub(crate) fn waking_warning(ledger: &Ledger, group: &GroupName, to: &PlaneName)
 
 /// Describes how long a planned move of an application makes its users wait, by the last measurements.
 fn pause(cx: &Context, group: &GroupName) -> Option<String> {
-    let status = cx.ledger.database(group).map(|(_, status)| status);
-    let stores =
-        status.and_then(|it| it.replication.as_ref()).into_iter().flat_map(|it| it.stores.values());
-    let copy = stores.filter_map(|it| it.copy_ms).max().map(Duration::from_millis);
+    cx.ledger.database(group)?;
+    let copy = cx.ledger.copy_time(group);
     let start = cx
         .ledger
         .processes_stopped_by(group)
@@ -144,7 +142,6 @@ fn pause(cx: &Context, group: &GroupName) -> Option<String> {
         copy.map(|it| format!("the last copy of the files took {}", spoken_span(it))),
         start.map(|it| format!("the last start took {}", spoken_span(it))),
     ];
-    status?;
     let measured = Some(Vec::from_iter(parts.into_iter().flatten()))
         .filter(|it| !it.is_empty())?
         .join(", and ");

@@ -1,6 +1,8 @@
 //! Lets the standby catch up before a planned move stops the primary. This module only reads the ledger.
 //! Since ruleset 14.
 
+use std::time::Duration;
+
 use biplane_model::{
     ConcernKind, DatabaseRole, EngineKind, GroupName, Reason, ServiceName, reasons,
 };
@@ -22,6 +24,12 @@ impl Ledger {
         (last.state == State::Prechecking && is_lossless).then_some(last.id.index)
     }
 
+    /// Returns the time that the last copy of the group's files took, if it has any.
+    pub(crate) fn copy_time(&self, group: &GroupName) -> Option<Duration> {
+        let stores = self.database(group)?.1.replication.as_ref()?.stores.values();
+        stores.filter_map(|it| it.copy_ms).max().map(Duration::from_millis)
+    }
+
     /// Returns whether a planned move would stop a primary that works. No user gains from waiting for any other.
     fn stops_working_primary(&self, switchover: &Switchover) -> bool {
         let Switchover { id, group, from, .. } = switchover;
@@ -37,7 +45,7 @@ impl Ledger {
             self.database(&switchover.group).filter(|_| self.stops_working_primary(switchover))?;
         let precheck = switchover.steps.iter().rfind(|it| it.step != Step::Stopping);
         let began = precheck.map_or(0, |it| it.at.0);
-        let measured = status.replication.as_ref().filter(|it| it.report.guarantee.is_some());
+        let measured = status.replication.as_ref();
         let has_caught_up = |name: &ServiceName, store: &Store| {
             let Some(logged) = measured else { return false };
             let age = if *name == settings.name {
@@ -45,13 +53,14 @@ impl Ledger {
             } else {
                 logged.progress(name).and_then(|it| it.age_ms)
             };
-            // Files are as close as they get after one more copy.
-            age.is_some_and(|age| {
-                (age <= CAUGHT_UP_MS || store.engine == EngineKind::Files)
-                    && began + age <= logged.at.0
-            })
+            // Files are as close as they get after one more copy. So are snapshots beside a database.
+            let is_copied = store.engine == EngineKind::Files
+                || (store.engine == EngineKind::Hooks && *name != settings.name);
+            age.is_some_and(|age| (age <= CAUGHT_UP_MS || is_copied) && began + age <= logged.at.0)
         };
-        settings.stores().find(|(name, store)| !has_caught_up(name, store)).map(|(name, _)| name)
+        let behind = settings.stores().find(|(name, store)| !has_caught_up(name, store));
+        let has_guarantee = measured.is_some_and(|it| it.report.guarantee.is_some());
+        behind.map(|(name, _)| name).or_else(|| (!has_guarantee).then_some(&settings.name))
     }
 
     /// Returns why a planned move would break the archive: a standby deletes the WAL that it has not archived.
