@@ -91,15 +91,20 @@ impl Recorder {
             .map_err(|error| error.to_string())?;
         let mut outputs = Digest::default();
         let mut states = States::default();
+        let mut kinds = Vec::new();
         let mut resumed = Resumed::new(self.boot.seed ^ self.boot.recovered.incarnation.0);
         for (number, (now, input)) in (0..).zip(self.inputs.iter().flatten()) {
             again.handle(*now, input.clone());
             let mut turn = Digest::default();
+            kinds.clear();
             while let Some(output) = again.poll() {
                 digest_whole(&mut turn, &mut states, &output);
+                kinds.push(output.kind());
             }
             outputs.word(turn.value());
-            resumed.took(number, &again, (*now, input), turn)?;
+            resumed
+                .took(number, &again, (*now, input), turn)
+                .map_err(|why| format!("{why}; at {now:?}, the original gave {kinds:?}"))?;
         }
         let mut recorded = self.outputs;
         if !self.full {

@@ -43,6 +43,17 @@ fn state_digest(kernel: &Controller) -> Option<Digest> {
     Some(all)
 }
 
+/// Quotes the first place at which the states of two kernels differ.
+fn difference(first: &Controller, copy: &Controller) -> Option<String> {
+    let (first, copy) = (written(first)?, written(copy)?);
+    let at = first.iter().zip(&copy).position(|(one, other)| one != other)?;
+    let around = |state: &[u8]| {
+        let range = at.saturating_sub(MAX_QUOTED_BYTES)..state.len().min(at + MAX_QUOTED_BYTES / 3);
+        String::from_utf8_lossy(&state[range]).into_owned()
+    };
+    Some(format!("; the original has `{}`, and the copy `{}`", around(&first), around(&copy)))
+}
+
 impl Resumed {
     /// Creates the checker. `seed` determines when copies start and end.
     pub(super) const fn new(seed: u64) -> Self {
@@ -86,7 +97,8 @@ impl Resumed {
             let mut input = format!("{input:?}");
             input.truncate(input.floor_char_boundary(MAX_QUOTED_BYTES));
             return Err(format!(
-                "a kernel that was read back gave other outputs for input {number}: {gave:?} for {input}"
+                "a kernel that was read back gave other outputs for input {number}: {gave:?} for {input}{}",
+                difference(first, copy).unwrap_or_default()
             ));
         }
         if number < self.ends {
