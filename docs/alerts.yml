@@ -258,6 +258,14 @@ groups:
           summary: 'One plane is slower or fails more often than usual, compared with the other.'
           description: 'Its health checks may still pass. Biplane acts on this only in a group with when_slow.'
           action: 'Run `biplane status`; it names the service and says whether to switch: docs/guides/plane-comparison.md.'
+      - alert: BiplaneAnswers
+        expr: max by (cluster, kind) (biplane_alarms{kind="answers"} and on (instance, job) biplane_quorum == 1) > 0
+        for: 0s
+        labels: { severity: ticket }
+        annotations:
+          summary: 'A plane fails or refuses requests, and few users are known to notice.'
+          description: 'Retries hide the failures, only a few clients have them, or the other plane cannot show that they are a fault.'
+          action: 'Run `biplane alarms`; it says which requests: docs/guides/partial-outages.md.'
       - alert: BiplaneFailover
         expr: max by (cluster, kind) (biplane_alarms{kind="failover"} and on (instance, job) biplane_quorum == 1) > 0
         for: 0s

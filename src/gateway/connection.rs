@@ -16,7 +16,7 @@ use super::access_log::Millis;
 use super::client::{self, Accepted, Client};
 use super::destination::Destination;
 use super::hold::{Activity, Running};
-use super::in_flight::{Priority, Slot};
+use super::in_flight::{Claim, Priority, Slot};
 use super::link::{self, Link, LinkError, Permission};
 use super::relay::{Passing, Relay, Stopped};
 use super::revoke::revoked;
@@ -140,8 +140,8 @@ async fn open(
         let (first, other) = link::planes(route, &entry, client.address(), None);
         let mut visit = TcpVisit::new(shared, &route.name, &entry, first, client.address());
         for plane in std::iter::once(first).chain(other) {
-            let Ok(slot) = route.slot(plane, priority).await else {
-                visit.refused(plane_index(&entry, plane));
+            let Ok(slot) = route.slot(plane, Claim { priority, client: None }).await else {
+                visit.shed();
                 if other.is_some_and(|other| link::is_available(&entry, other)) {
                     continue;
                 }

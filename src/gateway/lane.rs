@@ -40,6 +40,13 @@ impl RequestOutcome {
         }
     }
 
+    pub(super) const fn status(self) -> Option<u16> {
+        match self {
+            Self::Status(status, _) => Some(status),
+            Self::Error | Self::Timeout | Self::Cancelled => None,
+        }
+    }
+
     /// Returns the index in [`RESULTS`].
     fn place(self) -> usize {
         match self {

@@ -217,3 +217,13 @@ pub const PAGE_CHECK_GROUPS: usize = 20;
 /// After one server of a plane has passed a path check, the others have this time to show that they
 /// belong to the other plane. A server that is switched off delays a verification by it.
 pub(crate) const OTHER_SERVERS: Duration = Duration::from_secs(2);
+/// A request gives its slot back while its upload waits for the client. The gateway looks this often.
+pub(crate) const UPLOAD_CHECK: Duration = Duration::from_millis(100);
+/// A longer response is a download, which has a slot only while the gateway waits for the plane.
+pub(crate) const DOWNLOAD_BYTES: usize = 64 * 1024;
+/// A WebSocket counts as served once the plane has sent anything, or has kept it for this long.
+pub(crate) const SOCKET_SERVED_AFTER: Duration = Duration::from_secs(1);
+/// A gRPC call that lasts this long after its headers is a stream, and counts as served.
+pub(crate) const STREAM_SERVED_AFTER: Duration = Duration::from_secs(5);
+/// Time for the copy of a request that the user's own plane has redirected or refused.
+pub(crate) const COPY_TIMEOUT: Duration = Duration::from_secs(3);

@@ -51,7 +51,7 @@ pub(crate) struct Pair {
 
 impl Pair {
     pub(crate) fn agreement(self) -> Agreement {
-        let grade = |outcome| match status(outcome) {
+        let grade = |outcome| match RequestOutcome::status(outcome) {
             // The planes' validators may differ, so a conditional request may get any of these.
             Some(200 | 206 | 304) => (0, 200),
             Some(status @ ..400) => (0, status),
@@ -64,13 +64,6 @@ impl Pair {
             (active, standby) if active == standby => Agreement::Alike,
             _ => Agreement::Different,
         }
-    }
-}
-
-const fn status(outcome: RequestOutcome) -> Option<u16> {
-    match outcome {
-        RequestOutcome::Status(status, _) => Some(status),
-        RequestOutcome::Error | RequestOutcome::Timeout | RequestOutcome::Cancelled => None,
     }
 }
 
@@ -171,8 +164,8 @@ impl Results {
         let paths = worst.into_iter().take(MIRROR_PATHS_REPORTED).map(|(path, history)| {
             let seen = PathCopies {
                 copies: history.counts(),
-                active_status: status(history.example.active),
-                standby_status: status(history.example.standby),
+                active_status: history.example.active.status(),
+                standby_status: history.example.standby.status(),
             };
             (path.clone(), seen)
         });

@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 use std::sync::{Arc, Mutex, PoisonError};
 
-use arc_swap::ArcSwapOption;
+use arc_swap::{ArcSwap, ArcSwapOption};
 use biplane_model::{Epoch, PlaneName, RouteEntry, ServiceName};
 use tokio::sync::watch;
 use tokio::time::Instant;
@@ -24,6 +24,8 @@ pub(super) struct CarriedRoute {
     pub(super) fault: FaultTimer,
     pub(super) hold: Arc<Hold>,
     pub(super) limit: ArcSwapOption<Limit>,
+    /// The paths and queries of the health checks.
+    pub(super) check_paths: ArcSwap<Vec<String>>,
     lanes: Mutex<BTreeMap<PlaneName, Arc<Lane>>>,
     silent: Mutex<Option<SkippedPlane>>,
     /// Rate-limits the log of refused clients, by [`Refusal`].
@@ -67,8 +69,8 @@ impl Refusal {
 impl CarriedRoute {
     pub(super) fn new(name: ServiceName) -> Self {
         let entry = watch::Sender::new(None);
-        let (fault, hold, limit, lanes, silent, throttles) = Default::default();
-        let route = Self { name, entry, fault, hold, limit, lanes, silent, throttles };
+        let (fault, hold, limit, check_paths, lanes, silent, throttles) = Default::default();
+        let route = Self { name, entry, fault, hold, limit, check_paths, lanes, silent, throttles };
         // Initialise the counters, so that a rate includes the first refusal.
         Refusal::ALL.into_iter().for_each(|why| route.count_refused(why, 0));
         route

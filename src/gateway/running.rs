@@ -113,6 +113,7 @@ impl Gateway {
             lost: Mutex::default(),
             records: Records::default(),
             mirrored: Mirrored::default(),
+            path_names: super::http::PathNames::default(),
             under_cut: UnderCut::default(),
             page_checks: PageChecks::default(),
             source: Mutex::default(),
@@ -336,6 +337,12 @@ impl Gateway {
     /// Takes over what other gateways have learned, and checks the pages that their users fail to get.
     pub fn learn(&self, checks: &CarrierChecks) {
         self.shared.records.is_served_accepted.store(checks.accepts_served, Ordering::Relaxed);
+        for (name, planes) in &checks.routes {
+            let paths = planes.values().filter_map(|check| Some(check.http.as_ref()?.path.clone()));
+            if let Some(route) = self.shared.route(name) {
+                route.check_paths.store(Arc::new(paths.collect()));
+            }
+        }
         for (group, routes) in &checks.usual {
             if let Some(record) = self.shared.records.of(group) {
                 record.with(|record, now| record.adopt(now, routes));

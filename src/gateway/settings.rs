@@ -11,7 +11,7 @@ use biplane_model::{GatewayName, Incarnation, ProxyProtocol, RouteEntry, Service
 use biplane_net::acme::AccountKey;
 
 use super::access_log::AccessLogTarget;
-use super::http::{HttpMode, ListenerFiles};
+use super::http::{HttpMode, ListenerFiles, Rule};
 use super::in_flight::{InFlight, LimitSettings, Priority};
 use super::limits;
 
@@ -63,6 +63,8 @@ pub struct ListenerOptions {
     pub http1_only: bool,
     /// The files of the certificates that come by ACME, each with its key. They may not exist yet.
     pub acme_files: Vec<PathBuf>,
+    /// The rules with `judge = false`, whose requests do not count as users.
+    pub unjudged: Vec<Rule>,
 }
 
 /// The ACME challenges that every `http` listener answers.

@@ -16,6 +16,7 @@ use tokio_util::task::task_tracker::TaskTrackerToken;
 use super::access_log::AccessLog;
 use super::gate::{Clock, Gates};
 use super::hints::Hints;
+use super::http::PathNames;
 use super::in_flight::Limit;
 use super::mirrored::Mirrored;
 use super::page_checks::PageChecks;
@@ -64,6 +65,7 @@ pub(super) struct GatewayState {
     /// The record of each group's requests.
     pub(super) records: Records,
     pub(super) mirrored: Mirrored,
+    pub(super) path_names: PathNames,
     pub(super) under_cut: UnderCut,
     pub(super) page_checks: PageChecks,
     pub(super) source: Mutex<RoutesFrom>,

@@ -40,8 +40,9 @@ impl TcpVisit {
             epoch: entry.epoch,
             plane: plane_index(entry, first),
             client: lot(client, b""),
+            // An application's pool is the only client of its database.
+            is_from_proxy: true,
             route: u32::try_from(key).unwrap_or_default(),
-            url: key,
             fingerprint: key,
             is_write: false,
             is_connection: true,
@@ -49,7 +50,7 @@ impl TcpVisit {
             plan: Plan::default(),
             attempts: [None; 3],
             served_by: None,
-            is_dropped: false,
+            dropped: None,
         };
         Box::new(Self {
             record: shared.records.of_entry(entry),
@@ -63,24 +64,31 @@ impl TcpVisit {
 
     /// Records that a plane accepted the connection that was started at `began`.
     pub(super) fn connected(&mut self, plane: usize, began: Instant) {
-        self.request.served_by = Some(plane);
+        (self.request.served_by, self.request.dropped) = (Some(plane), None);
         (self.began, self.connecting) = (began, began.elapsed());
     }
 
     /// Records that a plane did not accept the connection.
     pub(super) fn refused(&mut self, plane: usize) {
         let answer = Answer::Failed(FailureKind::NoResponse);
-        self.request.add(Attempt { plane, answer, wait: Duration::ZERO });
+        self.request.add(Attempt { plane, answer, status: None, wait: Duration::ZERO });
     }
 
     /// Records that the gateway could connect the client to no plane, through no fault of theirs.
-    pub(super) const fn dropped(&mut self) {
-        self.request.is_dropped = self.request.attempts[0].is_none();
+    pub(super) fn dropped(&mut self) {
+        if self.request.attempts[0].is_none() {
+            self.request.dropped.get_or_insert(FailureKind::NoResponse);
+        }
+    }
+
+    /// Records that a plane was at its limit in flight.
+    pub(super) const fn shed(&mut self) {
+        self.request.dropped = Some(FailureKind::Limit);
     }
 
     /// Leaves the connection uncounted, because it starts over under a new route.
     pub(super) const fn discard(&mut self) {
-        self.request.attempts = [None; 3];
+        (self.request.attempts, self.request.dropped) = ([None; 3], None);
     }
 
     /// Records that the client has sent data.
@@ -101,7 +109,7 @@ impl TcpVisit {
 
     fn add(&mut self, answer: Answer, wait: Duration) {
         if let Some(plane) = self.request.served_by {
-            self.request.add(Attempt { plane, answer, wait });
+            self.request.add(Attempt { plane, answer, status: None, wait });
         }
     }
 }

@@ -10,7 +10,6 @@ use biplane_kernel::drill::{PageCopies, Pages, RoundCopies};
 use biplane_model::{CutRound, GroupName};
 use tokio::time::Instant;
 
-use crate::lane::RequestOutcome;
 use crate::mirrored::{Agreement, Pair};
 
 /// Time between two copies of a page, so that busy pages leave room for rare ones.
@@ -78,10 +77,7 @@ impl UnderCut {
             copies.in_a_row += 1;
         } else {
             (copies.failed, copies.in_a_row) = (copies.failed + 1, 0);
-            copies.status = match pair.standby {
-                RequestOutcome::Status(status, _) => Some(status),
-                _ => None,
-            };
+            copies.status = pair.standby.status();
         }
     }
 

@@ -245,7 +245,7 @@ listed! {
         M124FinalPositionIgnored = 124,
         /// One gateway's observations prove that a plane fails its users.
         M130OneWitnessSuffices = 130,
-        /// The client with the most failures is not left out of a gateway's observations.
+        /// The two clients with the most failures are not left out of a gateway's observations.
         M131WorstClientCounts = 131,
         /// A shift away from a slow plane goes on although the target is not better.
         M132ReliefNeedsNoGain = 132,

@@ -76,6 +76,7 @@ impl Workload {
             sender,
             address: self.address(client),
             is_safe,
+            is_from_proxy: self.proxied,
             is_mirrored,
             route,
             fingerprint,
@@ -90,6 +91,7 @@ impl Workload {
             sender,
             address,
             is_safe: true,
+            is_from_proxy: self.proxied,
             is_mirrored: false,
             route: u32::MAX,
             fingerprint,
@@ -119,6 +121,7 @@ pub(crate) struct HttpRequest {
     pub(crate) sender: Sender,
     pub(crate) address: IpAddr,
     pub(crate) is_safe: bool,
+    pub(crate) is_from_proxy: bool,
     /// Whether it belongs to the sample that is copied to the standby plane.
     pub(crate) is_mirrored: bool,
     /// The page, for reads or for writes.

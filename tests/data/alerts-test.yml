@@ -436,6 +436,18 @@ tests:
       - expr: count by (alertname, severity) (ALERTS{alertname="BiplaneUsersFail",alertstate="firing"})
         eval_time: 7m
         exp_samples: [{ labels: '{alertname="BiplaneUsersFail",severity="page"}', value: 1 }]
+  - name: BiplaneAnswers
+    interval: 15s
+    input_series:
+      - { series: 'biplane_alarms{job="biplane",instance="a",kind="answers"}', values: '0x20 1x300' }
+      - { series: 'biplane_quorum{job="biplane",instance="a"}', values: '1x400' }
+    promql_expr_test:
+      - expr: count by (alertname, severity) (ALERTS{alertname="BiplaneAnswers",alertstate="firing"})
+        eval_time: 4m
+        exp_samples: []
+      - expr: count by (alertname, severity) (ALERTS{alertname="BiplaneAnswers",alertstate="firing"})
+        eval_time: 7m
+        exp_samples: [{ labels: '{alertname="BiplaneAnswers",severity="ticket"}', value: 1 }]
   - name: BiplanePublicCertificate
     interval: 15s
     input_series:

@@ -34,7 +34,11 @@ fn explains(Finding { kind, subjects, problem, .. }: &Finding, alarm: &AlarmStat
         AlarmKind::Stuck => *kind == Kind::Stuck,
         AlarmKind::PathBroken => is_outage || *kind == Kind::PathBroken,
         AlarmKind::Comparison => is_outage || matches!(kind, Kind::Slow | Kind::RequestsFail),
-        AlarmKind::Held | AlarmKind::UsersFail | AlarmKind::Failover | AlarmKind::Agent => {
+        AlarmKind::Held
+        | AlarmKind::UsersFail
+        | AlarmKind::Answers
+        | AlarmKind::Failover
+        | AlarmKind::Agent => {
             is_outage || matches!(kind, Kind::Stuck | Kind::Moving | Kind::NoStandby)
         }
         AlarmKind::Standby | AlarmKind::NotReady | AlarmKind::Lag | AlarmKind::Database => {
@@ -125,6 +129,7 @@ const fn title(kind: AlarmKind) -> &'static str {
         AlarmKind::Database => "Database needs attention",
         AlarmKind::UsersFail => "Users' requests fail",
         AlarmKind::PublicCertificate => "Certificate for users ends",
+        AlarmKind::Answers => "Requests fail or are refused",
         AlarmKind::More => "Too many alarms to list",
     }
 }

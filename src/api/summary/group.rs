@@ -218,7 +218,8 @@ impl<'a> Judge<'a> {
         let Self { facts, row, .. } = self;
         let outage = Outage::of(row)?;
         let remedy = Remedy::of_outage(facts, row, &outage);
-        let why = match facts.alarm_of(&row.name, AlarmKind::UsersFail) {
+        let kinds = [AlarmKind::UsersFail, AlarmKind::Answers];
+        let why = match kinds.into_iter().find_map(|kind| facts.alarm_of(&row.name, kind)) {
             _ if row.decision == DecisionKind::Hold => {
                 format!("failover is blocked: {}", row.because)
             }

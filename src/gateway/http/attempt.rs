@@ -7,20 +7,22 @@ use std::sync::{Arc, OnceLock};
 use std::time::Duration;
 
 use biplane_kernel::served::Answer;
-use biplane_model::{PlaneName, RouteEntry};
+use biplane_model::{PlaneName, RouteEntry, lot};
 use hyper::body::Incoming;
 use hyper::{Response, StatusCode};
-use tokio::time::{Instant, timeout};
+use tokio::time::{Instant, sleep, timeout};
 
 use super::body::ReadAhead;
 use super::failure::Failure;
 use super::front::Backend;
+use super::grpc;
 use super::pool::Checkout;
 use super::request::{Kind, Outgoing};
 use super::session::Session;
+use super::upload::Upload;
 use super::visit::Visit;
 use crate::destination::Destination;
-use crate::in_flight::Priority;
+use crate::in_flight::{Claim, Priority, Slot};
 use crate::lane::{Lane, RequestOutcome};
 use crate::limits;
 use crate::servers::{ServerFault, Tried};
@@ -31,6 +33,31 @@ pub(super) struct PlaneResponse {
     pub(super) connection: Checkout,
     /// The start of the body, if it has been read already.
     pub(super) ahead: Option<Box<ReadAhead>>,
+    pub(super) slot: Slot,
+    /// Whether a rate limiter has sent it. A retry would take the client around that.
+    pub(super) is_rate_limited: bool,
+}
+
+/// How an attempt has ended.
+#[derive(Clone, Copy, Debug)]
+pub(super) enum Ending {
+    Plain(RequestOutcome),
+    RateLimited(RequestOutcome),
+    /// The client had left after waiting this long.
+    GaveUp(Duration),
+    /// The plane was at its limit in flight, and did not get the request.
+    Shed,
+}
+
+impl Ending {
+    /// Returns how the metrics and mirroring count it.
+    pub(super) const fn outcome(self) -> RequestOutcome {
+        match self {
+            Self::Plain(outcome) | Self::RateLimited(outcome) => outcome,
+            Self::GaveUp(_) => RequestOutcome::Timeout,
+            Self::Shed => RequestOutcome::Status(503, Duration::ZERO),
+        }
+    }
 }
 
 /// The result of an attempt.
@@ -60,14 +87,14 @@ struct AttemptCounter<'a> {
 
 impl AttemptCounter<'_> {
     /// Records the outcome. `None` means that the attempt reveals nothing about the plane.
-    fn finish(&mut self, served: Option<RequestOutcome>, now: Instant) {
+    fn finish(&mut self, ending: Option<Ending>, now: Instant) {
         self.counted = true;
-        let Some(served) = served.filter(|_| !self.exchange.request.is_probe) else { return };
-        self.lane.served(served, now);
+        let Some(ending) = ending.filter(|_| !self.exchange.request.is_probe) else { return };
+        self.lane.served(ending.outcome(), now);
         if let Some(visit) = &self.exchange.visit {
-            visit.note(self.exchange, &self.lane.plane, served);
+            visit.note(self.exchange, &self.lane.plane, ending);
         }
-        self.exchange.mirror(&self.lane.plane, served);
+        self.exchange.mirror(&self.lane.plane, ending.outcome());
     }
 }
 
@@ -77,7 +104,7 @@ impl Drop for AttemptCounter<'_> {
             return;
         }
         let now = Instant::now();
-        self.finish(Some(self.exchange.outcome_if_dropped(self.began)), now);
+        self.finish(Some(self.exchange.ending_if_dropped(self.began)), now);
     }
 }
 
@@ -96,7 +123,7 @@ impl Drop for Unanswered<'_> {
         let has_deadline =
             request.kind == Kind::Grpc && request.headers.contains_key("grpc-timeout");
         if (has_deadline && !backend.has_own_timeout)
-            || self.exchange.outcome_if_dropped(self.began) == RequestOutcome::Timeout
+            || self.exchange.ending_if_dropped(self.began).outcome() == RequestOutcome::Timeout
         {
             server.failed(ServerFault::Request);
         }
@@ -107,14 +134,11 @@ impl Exchange<'_> {
     /// Sends the request to a plane, and counts the result.
     pub(super) async fn attempt(&self, plane: &PlaneName) -> Outcome {
         let lane = self.backend.route.lane(plane);
-        // A check of the way in must not fail because users wait.
-        let priority = if self.request.is_probe { Priority::High } else { self.backend.priority };
-        let slot = self.backend.route.slot(plane, priority).await;
+        let slot = self.backend.route.slot(plane, self.claim()).await;
         let began = Instant::now();
         let mut count = AttemptCounter { exchange: self, lane, began, counted: false };
-        let Ok(_slot) = slot else {
-            let status = StatusCode::SERVICE_UNAVAILABLE.as_u16();
-            count.finish(Some(RequestOutcome::Status(status, Duration::ZERO)), began);
+        let Ok(slot) = slot else {
+            count.finish(Some(Ending::Shed), began);
             return Err(Failure::Shed);
         };
         let injected = match &self.entry.fault {
@@ -122,60 +146,97 @@ impl Exchange<'_> {
             None => Ok(began),
         };
         let sent = injected.unwrap_or(began);
-        let outcome = match injected {
-            Ok(now) => self.on_servers(&count.lane, now).await,
-            Err(failure) => Err(failure),
+        let outcome = match (injected, self.request.upload.as_ref().filter(|_| slot.is_limited())) {
+            (Ok(now), None) => self.on_servers(&count.lane, &slot, now).await,
+            (Ok(now), Some(upload)) => {
+                Box::pin(lend_slot(&slot, upload, self.on_servers(&count.lane, &slot, now))).await
+            }
+            (Err(failure), _) => Err(failure),
         };
-        let outcome = match outcome {
+        let mut outcome = match outcome {
             Ok(answer) if self.is_sample_on(plane) => Box::pin(ReadAhead::fill(answer)).await,
             outcome => outcome,
         };
         let now = outcome.as_ref().map_or_else(|_| Instant::now(), |it| it.connection.used);
-        let served = match &outcome {
+        let ending = match &outcome {
             Ok(answer) => {
-                let status = self.status_of(&answer.response).as_u16();
                 // The delay of a drill precedes the upload, and counts although the upload does not.
-                Some(RequestOutcome::Status(status, now - self.waits_since(sent) + (sent - began)))
+                let wait = now - self.waits_since(sent) + (sent - began);
+                let status =
+                    RequestOutcome::Status(self.status_of(&answer.response).as_u16(), wait);
+                let left = self.session.closed_at.get().and_then(|at| self.patience(began, *at));
+                Some(match left {
+                    _ if answer.is_rate_limited => Ending::RateLimited(status),
+                    Some(waited) if !self.is_error(answer) => Ending::GaveUp(waited),
+                    _ => Ending::Plain(status),
+                })
             }
-            Err(Failure::Drill) if self.is_delayed() => Some(RequestOutcome::Timeout),
-            Err(Failure::Unreachable | Failure::Broken | Failure::Drill) => {
-                Some(RequestOutcome::Error)
-            }
-            Err(Failure::Timeout) => Some(RequestOutcome::Timeout),
-            Err(Failure::Moved | Failure::BodyBroken | Failure::BodyStalled) => {
-                Some(RequestOutcome::Cancelled)
-            }
-            Err(_) => None,
+            Err(failure) => self.outcome_of(*failure).map(Ending::Plain),
         };
-        count.finish(served, now);
+        count.finish(ending, now);
+        // An error may wait for seconds while another plane is tried.
+        if let Some(answer) = outcome.as_mut().ok().filter(|it| !self.is_error(it)) {
+            answer.slot = slot;
+        }
         if matches!(outcome, Err(Failure::Broken | Failure::Timeout)) {
             self.session.shared().hints.send(&self.backend.route.name, plane);
         }
         outcome
     }
 
+    fn claim(&self) -> Claim {
+        let Self { session, backend, request, .. } = *self;
+        // A check of the way in must not fail because users wait. Any visitor can send its header, and
+        // gets nothing but the health page for that.
+        let is_check = request.is_probe
+            && request.is_safe()
+            && backend.route.check_paths.load().iter().any(|it| it == request.path.as_str());
+        let is_shared = request.user.is_known_proxy(session);
+        Claim {
+            priority: if is_check { Priority::High } else { backend.priority },
+            client: (!is_shared).then(|| lot(request.user.address, b"")),
+        }
+    }
+
+    /// Returns how a failure counts, or `None` if it reveals nothing about the plane.
+    fn outcome_of(&self, failure: Failure) -> Option<RequestOutcome> {
+        match failure {
+            Failure::Drill if self.is_delayed() => Some(RequestOutcome::Timeout),
+            Failure::Unreachable | Failure::Broken | Failure::Drill => Some(RequestOutcome::Error),
+            Failure::Timeout => Some(RequestOutcome::Timeout),
+            Failure::Moved | Failure::BodyBroken | Failure::BodyStalled => {
+                Some(RequestOutcome::Cancelled)
+            }
+            _ => None,
+        }
+    }
+
+    /// Returns how long a client that left at `left` had waited for the plane, if that counts.
+    fn patience(&self, began: Instant, left: Instant) -> Option<Duration> {
+        let is_uploading = self.request.upload.as_ref().is_some_and(|it| it.progress().waits);
+        let waited = left.saturating_duration_since(self.waits_since(began));
+        // A client that only closes its sending side does so at once. A rule with its own timeout may be
+        // for a long poll.
+        (waited >= limits::ABANDONED_AFTER && !is_uploading && !self.backend.has_own_timeout)
+            .then_some(waited)
+    }
+
     /// Returns how an attempt counts whose client has left, or which has lost a hedge.
-    fn outcome_if_dropped(&self, began: Instant) -> RequestOutcome {
-        let uploading = self.request.upload.as_ref().is_some_and(|it| it.progress().waits);
-        let unnoticed =
-            if self.session.flags.gone.get() { limits::HALF_CLOSED } else { Duration::ZERO };
-        // Clients leave a long poll at any time, and a rule with its own timeout may be for one.
-        let gave_up = !uploading
-            && !self.backend.has_own_timeout
-            && self.waits_since(began).elapsed() >= limits::ABANDONED_AFTER + unnoticed;
-        let outcome = if gave_up { RequestOutcome::Timeout } else { RequestOutcome::Cancelled };
-        self.loser.get().copied().unwrap_or(outcome)
+    fn ending_if_dropped(&self, began: Instant) -> Ending {
+        if let Some(outcome) = self.loser.get() {
+            return Ending::Plain(*outcome);
+        }
+        let left = self.session.closed_at.get().copied().unwrap_or_else(Instant::now);
+        self.patience(began, left).map_or(Ending::Plain(RequestOutcome::Cancelled), Ending::GaveUp)
     }
 
     /// Returns the status to count for a response. A gRPC server that fails at once responds 200,
     /// with the failure in `grpc-status`.
     fn status_of(&self, response: &Response<Incoming>) -> StatusCode {
-        let grpc = self.request.kind == Kind::Grpc;
-        let code = grpc.then(|| response.headers().get("grpc-status")).flatten();
-        match code.map(|code| code.as_bytes()) {
-            // The gRPC codes UNKNOWN, DEADLINE_EXCEEDED, INTERNAL, UNAVAILABLE and DATA_LOSS.
-            Some(b"2" | b"4" | b"13" | b"14" | b"15") => StatusCode::INTERNAL_SERVER_ERROR,
-            _ => response.status(),
+        if self.request.kind == Kind::Grpc && grpc::is_server_error(response.headers()) {
+            StatusCode::INTERNAL_SERVER_ERROR
+        } else {
+            response.status()
         }
     }
 
@@ -206,7 +267,7 @@ impl Exchange<'_> {
     pub(super) fn is_error(&self, answer: &PlaneResponse) -> bool {
         let (status, listed) =
             (answer.response.status().as_u16(), &self.backend.settings.retry_statuses);
-        listed.contains(&status)
+        (listed.contains(&status) && !answer.is_rate_limited)
             || (Answer::of_status(status, listed) != Answer::Success
                 && self.is_sample_on(answer.connection.to.plane()))
     }
@@ -216,19 +277,19 @@ impl Exchange<'_> {
     }
 
     /// Sends the request to a server of a plane. If that one fails it, one other server gets it.
-    async fn on_servers(&self, lane: &Arc<Lane>, began: Instant) -> Outcome {
+    async fn on_servers(&self, lane: &Arc<Lane>, slot: &Slot, began: Instant) -> Outcome {
         if self.has_login
-            && let Some(outcome) = Box::pin(self.send_with_login(&lane.plane)).await
+            && let Some(outcome) = Box::pin(self.send_with_login(&lane.plane, slot)).await
         {
             return outcome;
         }
         let mut tried = Tried::default();
-        let first = self.on_reachable_server(lane, &mut tried, began).await;
+        let first = self.on_reachable_server(lane, slot, &mut tried, began).await;
         if !self.entry.more_servers.contains_key(&lane.plane) || !self.deserves_retry(&first) {
             return first;
         }
         let time_limit = if first.is_ok() { limits::RETRY_WAIT } else { Duration::MAX };
-        let second = self.on_reachable_server(lane, &mut tried, Instant::now());
+        let second = self.on_reachable_server(lane, slot, &mut tried, Instant::now());
         match Box::pin(timeout(time_limit, second)).await {
             Ok(second @ Err(Failure::Moved)) => second,
             Ok(Ok(second)) if first.is_err() || !self.is_error(&second) => Ok(second),
@@ -240,13 +301,14 @@ impl Exchange<'_> {
     async fn on_reachable_server(
         &self,
         lane: &Arc<Lane>,
+        slot: &Slot,
         tried: &mut Tried,
         mut now: Instant,
     ) -> Outcome {
         let mut failure = Failure::Unreachable;
         while let Some(to) = Destination::next(self.entry, lane, tried) {
             let mut unanswered = Unanswered { exchange: self, by: Some(&to), began: now };
-            let outcome = self.send(&to, now).await;
+            let outcome = self.send(&to, slot, now).await;
             unanswered.by.take();
             match outcome {
                 Err(unsent @ (Failure::Unreachable | Failure::Overloaded)) => failure = unsent,
@@ -256,4 +318,29 @@ impl Exchange<'_> {
         }
         Err(failure)
     }
+}
+
+/// Awaits a response, and frees the request's slot while its upload waits for the client.
+async fn lend_slot(
+    slot: &Slot,
+    upload: &Upload,
+    response: impl Future<Output = Outcome>,
+) -> Outcome {
+    let lend = async {
+        sleep(limits::UPLOAD_CHECK).await;
+        while !upload.has_ended() {
+            if upload.progress().waits {
+                slot.pause();
+            }
+            sleep(limits::UPLOAD_CHECK).await;
+        }
+        slot.resume();
+        std::future::pending().await
+    };
+    let outcome = tokio::select! {
+        outcome = response => outcome,
+        never = lend => never,
+    };
+    slot.resume();
+    outcome
 }

@@ -11,9 +11,11 @@ use bytes::{Buf, Bytes};
 use http_body_util::Full;
 use hyper::body::{Body, Frame, Incoming, SizeHint};
 use hyper::header::CONTENT_TYPE;
+use hyper::rt::Executor as _;
 use hyper::{HeaderMap, Version};
-use tokio::time::{Instant, timeout};
+use tokio::time::{Instant, Sleep, timeout};
 
+use super::abandoned;
 use super::attempt::{Outcome, PlaneResponse};
 use super::failure::Failure;
 use super::front::Backend;
@@ -24,6 +26,7 @@ use super::request::Outgoing;
 use super::session::RequestGuard;
 use super::visit::Visit;
 use crate::hold::Running;
+use crate::in_flight::Slot;
 use crate::limits;
 
 pub(super) type Broken = Box<dyn std::error::Error + Send + Sync>;
@@ -57,7 +60,12 @@ pub(super) struct PlaneBody {
     pub(super) ahead: Option<Box<ReadAhead>>,
     /// Counts the request when the body is dropped.
     pub(super) visit: Option<Box<Visit>>,
-    pub(super) _running: Option<Running>,
+    /// Expires when a gRPC call turns out to be a stream.
+    pub(super) streams_at: Option<Pin<Box<Sleep>>>,
+    pub(super) running: Option<Running>,
+    pub(super) slot: Slot,
+    /// The bytes that have been read, under a limit in flight.
+    pub(super) read: usize,
     /// Since when the plane's next piece has been awaited.
     pub(super) stalled: Option<Instant>,
 }
@@ -101,6 +109,12 @@ impl ReadAhead {
 
 impl Drop for PlaneBody {
     fn drop(&mut self) {
+        self.end_visit();
+    }
+}
+
+impl PlaneBody {
+    fn end_visit(&mut self) {
         // A client leaves a response of unknown length at any time, so that says nothing.
         let is_overdue = |since: Instant| {
             since.elapsed() >= limits::ABANDONED_AFTER
@@ -112,16 +126,48 @@ impl Drop for PlaneBody {
         {
             visit.broke_off(FailureKind::Timeout);
         }
+        (self.visit, self.running) = (None, None);
     }
-}
 
-impl PlaneBody {
+    /// Returns whether the plane would go on working, with a slot, after its client has left.
+    fn outlasts_client(&self) -> bool {
+        self.slot.is_limited() && self.version < Version::HTTP_2 && !self.is_end_stream()
+    }
+
+    /// Reads the rest of the response, so that its slot is free only when the plane is done.
+    fn abandon(mut self) {
+        self.end_visit();
+        let (tasks, time_limit) =
+            (self.connection.tasks.clone(), self.backend.settings.response_timeout);
+        tasks.execute(async move {
+            let mut plane = self;
+            let _ = timeout(time_limit, abandoned::discard(&mut plane.body)).await;
+        });
+    }
+
+    /// Frees the slot at the end of the body, and while a download waits for its client.
+    fn follow_with_slot(&mut self, polled: &Polled) {
+        match polled {
+            Poll::Pending => self.slot.resume(),
+            Poll::Ready(Some(Ok(frame))) => {
+                self.read = self.read.saturating_add(frame.data_ref().map_or(0, Bytes::len));
+                if self.read > limits::DOWNLOAD_BYTES {
+                    self.slot.pause();
+                }
+            }
+            Poll::Ready(_) => self.slot = Slot::default(),
+        }
+    }
+
     fn poll_plane(&mut self, context: &mut Context<'_>) -> Polled {
         if let Some(ahead) = self.ahead.as_mut().filter(|it| it.is_whole || !it.frames.is_empty()) {
             return Poll::Ready(ahead.frames.pop_front().map(Ok));
         }
         let polled = poll_whole(&mut self.body, self.version, context);
         self.stalled = polled.is_pending().then(|| self.stalled.unwrap_or_else(Instant::now));
+        if self.slot.is_limited() {
+            self.follow_with_slot(&polled);
+        }
         polled
     }
 
@@ -141,9 +187,17 @@ impl PlaneBody {
     }
 
     fn poll_frame(&mut self, context: &mut Context<'_>) -> Polled {
+        if self.streams_at.take_if(|it| it.as_mut().poll(context).is_ready()).is_some() {
+            (self.visit, self.slot) = (None, Slot::default());
+        }
         loop {
             let frame = ready!(self.poll_plane(context)?);
             let Some(messages) = &mut self.messages else { return Poll::Ready(frame.map(Ok)) };
+            if frame.as_ref().and_then(Frame::trailers_ref).is_some_and(grpc::is_server_error)
+                && let Some(visit) = &mut self.visit
+            {
+                visit.broke_off(FailureKind::ServerError);
+            }
             let frame = frame.map(|frame| frame.map_data(|data| messages.push(data)));
             match frame.as_ref().and_then(Frame::data_ref) {
                 Some(data) if data.is_empty() => {}
@@ -159,7 +213,7 @@ impl PlaneBody {
     fn report(&mut self, error: &Broken) {
         match &mut self.visit {
             Some(visit) if self.connection.tasks.cut.is_cancelled() => {
-                visit.counted().is_dropped = true
+                visit.counted().dropped = Some(FailureKind::NoResponse)
             }
             Some(visit) => visit.broke_off(FailureKind::Cut),
             None => {}
@@ -194,6 +248,13 @@ impl Source {
     pub(super) fn connection(&self) -> Option<&Connection> {
         match self {
             Self::Plane(plane) => Some(&plane.connection),
+            Self::Gateway(_) => None,
+        }
+    }
+
+    pub(super) const fn take_visit(&mut self) -> Option<Box<Visit>> {
+        match self {
+            Self::Plane(plane) => plane.visit.take(),
             Self::Gateway(_) => None,
         }
     }
@@ -247,6 +308,12 @@ impl Drop for ResponseBody {
             && !self.is_end_stream()
         {
             record.set_error(Some(Failure::Interrupted));
+        }
+        if matches!(&self.source, Source::Plane(plane) if plane.outlasts_client())
+            && let Source::Plane(plane) =
+                std::mem::replace(&mut self.source, Source::Gateway(Full::default()))
+        {
+            plane.abandon();
         }
     }
 }

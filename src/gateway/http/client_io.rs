@@ -8,7 +8,7 @@ use std::task::{Context, Poll, ready};
 use bytes::Bytes;
 use tokio::io::{AsyncBufRead as _, AsyncRead, AsyncWrite, ReadBuf};
 use tokio::net::TcpStream;
-use tokio::time::{Sleep, sleep};
+use tokio::time::{Instant, Sleep, sleep};
 use tokio_rustls::server::TlsStream;
 use tokio_util::either::Either;
 
@@ -151,11 +151,12 @@ impl Http1Io {
         if session.flags.upgraded.get() || !session.is_responding() {
             return Poll::Ready(());
         }
+        session.closed_at.get_or_init(Instant::now);
         let gone = self.half_closed.get_or_insert_with(|| Box::pin(sleep(limits::HALF_CLOSED)));
         if session.flags.unflushed.get() {
             return Poll::Pending;
         }
-        gone.as_mut().poll(context).map(|()| session.flags.gone.set(true))
+        gone.as_mut().poll(context)
     }
 }
 

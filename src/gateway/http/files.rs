@@ -5,15 +5,17 @@ use std::path::Path;
 
 use hyper::StatusCode;
 
+use super::rules::Rule;
 use super::tls::Tls;
 use crate::settings::{GatewayError, Listen};
 use crate::{ListenerOptions, limits};
 
-/// The content of a listener's files.
+/// The content of a listener's files, and the options that take effect with them.
 #[derive(Clone, Debug, Default, PartialEq)]
 pub struct ListenerFiles {
     pub(crate) tls: Tls,
     pub(super) error_page: Option<ErrorPage>,
+    pub(super) unjudged: Vec<Rule>,
 }
 
 impl ListenerFiles {
@@ -32,7 +34,8 @@ impl ListenerFiles {
         }
         let read_page =
             |path| ErrorPage::read(path).map_err(|error| unusable("error_page", path, error));
-        Ok(Self { tls, error_page: mode.error_page.as_deref().map(read_page).transpose()? })
+        let error_page = mode.error_page.as_deref().map(read_page).transpose()?;
+        Ok(Self { tls, error_page, unjudged: options.unjudged.clone() })
     }
 }
 

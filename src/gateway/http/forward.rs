@@ -7,7 +7,7 @@
 use std::pin::pin;
 use std::sync::OnceLock;
 
-use biplane_kernel::served::plane_index;
+use biplane_kernel::served::{FailureKind, plane_index};
 use biplane_model::PlaneName;
 use futures_util::future::{Either, select};
 use tokio::time::timeout;
@@ -42,7 +42,10 @@ pub(super) async fn forward(
                 }
                 Err(_) if starts_over => counted.attempts = [None; 3],
                 Err(Failure::Moved | Failure::NoLease | Failure::Overloaded) => {
-                    counted.is_dropped = true
+                    counted.dropped = Some(FailureKind::NoResponse)
+                }
+                Err(Failure::Shed) if counted.attempts[0].is_none() => {
+                    counted.dropped = Some(FailureKind::Limit)
                 }
                 Err(_) => {}
             }

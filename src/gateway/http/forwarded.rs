@@ -1,13 +1,17 @@
 //! Determines the user of a request, who may be behind trusted proxies, and tells the planes.
 
+use std::hash::BuildHasher as _;
 use std::net::{IpAddr, SocketAddr};
 use std::sync::LazyLock;
 use std::sync::atomic::{AtomicU64, Ordering};
 
+use biplane_model::lot;
+use foldhash::quality::FixedState;
 use hyper::header::{HeaderMap, HeaderName, HeaderValue};
 use sha2::{Digest as _, Sha256};
 
 use super::headers;
+use super::paths::Visitor;
 use super::session::Session;
 use crate::limits;
 
@@ -43,6 +47,22 @@ impl User {
                 scheme.eq_ignore_ascii_case(b"https") || scheme.eq_ignore_ascii_case(b"wss");
         }
         user
+    }
+
+    /// Returns whether this is the address of a known proxy that has not named the user.
+    pub(super) fn is_known_proxy(self, session: &Session) -> bool {
+        self.address == session.client.address() && session.is_known_proxy()
+    }
+
+    /// Tells visitors apart, also behind a proxy that is not trusted. One who forges the header
+    /// reveals only their own paths.
+    pub(super) fn visitor(self, headers: &HeaderMap, session: &Session) -> Visitor {
+        let named = headers.get(FORWARDED_FOR).map(HeaderValue::as_bytes);
+        if named.is_none() && self.is_known_proxy(session) {
+            return Visitor::Anyone;
+        }
+        let sender = named.ok_or_else(|| lot(self.address, b""));
+        Visitor::One(FixedState::default().hash_one(sender) as u32)
     }
 
     pub(super) const fn scheme(self) -> &'static str {

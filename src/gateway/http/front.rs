@@ -18,7 +18,7 @@ use super::pool::Pool;
 use super::protocol::PlaneProtocol;
 use super::request::Outgoing;
 use super::rules::Rule;
-use super::settings::{HttpMode, RuleSettings, UpstreamSettings};
+use super::settings::{HttpMode, UpstreamSettings};
 use super::tls::PlaneTls;
 use crate::in_flight::Priority;
 use crate::log_throttle::LogThrottle;
@@ -31,6 +31,8 @@ pub(super) struct Backend {
     pub(super) route: Arc<CarriedRoute>,
     pub(super) settings: UpstreamSettings,
     pub(super) tls: Option<PlaneTls>,
+    /// For copies, which have connections of their own.
+    pub(super) protocol: Arc<PlaneProtocol>,
     pub(super) pool: Arc<Pool>,
     /// Present if the route is mirrored.
     pub(super) mirror: Option<Arc<Mirror>>,
@@ -40,6 +42,8 @@ pub(super) struct Backend {
     /// Whether a rule sets `response_timeout`, and so says how long its requests may take.
     pub(super) has_own_timeout: bool,
     pub(super) priority: Priority,
+    /// Whether its requests count as users.
+    pub(super) is_judged: bool,
     throttles: Mutex<BTreeMap<Failure, LogThrottle>>,
 }
 
@@ -73,34 +77,37 @@ impl HttpFrontend {
     pub(crate) fn start(
         shared: &GatewayState,
         listen: &Listen,
-        ListenerFiles { tls, error_page }: &ListenerFiles,
+        ListenerFiles { tls, error_page, unjudged }: &ListenerFiles,
         over: CancellationToken,
     ) -> Option<Arc<Self>> {
         let mode = listen.http.as_ref()?;
         let pools: BTreeMap<_, Arc<Pool>> =
             listen.routes().map(|it| (it, Arc::default())).collect();
         let mirrors = mode.upstreams.iter().filter_map(|(name, upstream)| {
-            let mirror = Mirror::new(upstream.mirror.clone()?, PlaneProtocol::of(mode, tls, name));
-            Some((name, Arc::new(mirror)))
+            Some((name, Arc::new(Mirror::new(upstream.mirror.clone()?))))
         });
         let mirrors: BTreeMap<_, _> = mirrors.collect();
-        let backend = |name, own: &RuleSettings| {
+        let backend = |rule: Option<&Rule>| {
+            let name = rule.map_or(&listen.route, |rule| &rule.route);
+            let own = rule.map(|rule| rule.settings.clone()).unwrap_or_default();
             Arc::new(Backend {
                 route: shared
                     .route(name)
                     .expect("the gateway listens for the routes of a listener"),
                 settings: own.over(mode.upstreams.get(name).cloned().unwrap_or_default()),
                 tls: tls.planes.get(name).cloned(),
+                protocol: Arc::new(PlaneProtocol::of(mode, tls, name)),
                 pool: Arc::clone(&pools[name]),
                 mirror: mirrors.get(name).cloned(),
                 faulted: Sample::default(),
                 headers: mode.headers.then(&own.headers),
                 has_own_timeout: own.response_timeout.is_some(),
                 priority: own.priority.unwrap_or(listen.priority),
+                is_judged: rule.is_none_or(|rule| !unjudged.contains(rule)),
                 throttles: Mutex::default(),
             })
         };
-        let rules = mode.rules.iter().map(|it| (it.clone(), backend(&it.route, &it.settings)));
+        let rules = mode.rules.iter().map(|it| (it.clone(), backend(Some(it))));
         let mut rules: Vec<_> = rules.collect();
         rules.sort_by_key(|(rule, _)| rule.rank());
         tokio::spawn(close_idle(pools.values().map(Arc::downgrade).collect()));
@@ -110,7 +117,7 @@ impl HttpFrontend {
             || error_page.as_ref().is_some_and(ErrorPage::uses_request_id);
         Some(Arc::new(Self {
             rules,
-            default: backend(&listen.route, &RuleSettings::default()),
+            default: backend(None),
             tls: tls.clients.as_ref().map(|it| Arc::new(it.server.clone()).into()),
             address: listen.address,
             mode: mode.clone(),

@@ -16,6 +16,13 @@ pub(super) fn is_grpc(headers: &HeaderMap) -> bool {
     rest.is_some_and(|rest| matches!(rest.first(), None | Some(b'+' | b';')))
 }
 
+/// Returns whether headers or trailers have the status UNKNOWN, DEADLINE_EXCEEDED, INTERNAL,
+/// UNAVAILABLE or DATA_LOSS.
+pub(super) fn is_server_error(headers: &HeaderMap) -> bool {
+    let status = headers.get("grpc-status").map(HeaderValue::as_bytes);
+    matches!(status, Some(b"2" | b"4" | b"13" | b"14" | b"15"))
+}
+
 /// Returns the trailers of the status `UNAVAILABLE`.
 pub(super) fn unavailable(message: &'static str) -> HeaderMap {
     let mut trailers = HeaderMap::new();

@@ -10,8 +10,7 @@ use hyper::rt::Executor as _;
 use hyper::service::Service;
 use hyper::upgrade::OnUpgrade;
 use hyper::{Request, Response, StatusCode, Version};
-use hyper_util::rt::TokioIo;
-use tokio::io::copy_bidirectional;
+use tokio::time::sleep;
 
 use super::attempt::PlaneResponse;
 use super::body::{PlaneBody, ResponseBody, Source, is_event_stream};
@@ -22,9 +21,12 @@ use super::front::Backend;
 use super::inject::DRILL;
 use super::record::Record;
 use super::request::{Kind, Outgoing};
-use super::session::{RequestGuard, Session};
+use super::session::Session;
+use super::tunnel::Tunnel;
 use super::upload::Upload;
 use super::{grpc, local};
+use crate::in_flight::Slot;
+use crate::limits;
 
 /// The hyper service that handles the requests of one connection.
 pub(super) struct Requests(pub(super) Arc<Session>);
@@ -78,7 +80,7 @@ async fn answer(
         Some(backend.route.hold.pass().await.ok_or(Failure::HoldFull)?)
     };
     let (answer, visit) = forward(session, backend, request).await?;
-    let PlaneResponse { mut response, connection, ahead } = answer;
+    let PlaneResponse { mut response, connection, ahead, slot, .. } = answer;
     let is_grpc = request.kind == Kind::Grpc && grpc::is_grpc(response.headers());
     if is_grpc {
         // The gateway may end the call early.
@@ -86,11 +88,10 @@ async fn answer(
     }
     let messages = is_grpc.then(Box::default);
     let (version, backend) = (response.version(), Arc::clone(backend));
-    // A stream has no end to wait for.
-    let visit =
-        visit.filter(|_| request.kind == Kind::Plain && !is_event_stream(response.headers()));
+    // A stream has no end to wait for, and its plane is mostly idle.
+    let has_events = is_event_stream(response.headers());
+    let is_stream = has_events || response.status() == StatusCode::SWITCHING_PROTOCOLS;
     Ok(response.map(|body| {
-        let stalled = None;
         Source::Plane(PlaneBody {
             body,
             version,
@@ -98,9 +99,12 @@ async fn answer(
             connection,
             backend,
             ahead,
-            _running: running.filter(|_| visit.is_some()),
-            visit,
-            stalled,
+            visit: visit.filter(|_| !has_events),
+            streams_at: is_grpc.then(|| Box::pin(sleep(limits::STREAM_SERVED_AFTER))),
+            running: running.filter(|_| request.kind == Kind::Plain && !is_stream),
+            slot: if is_stream { Slot::default() } else { slot },
+            read: 0,
+            stalled: None,
         })
     }))
 }
@@ -117,7 +121,9 @@ fn finish(
         request.record.iter().for_each(|record| record.set_error(Some(failure)));
         local::error(session, request, failure)
     });
-    let (mut head, source) = response.into_parts();
+    let (mut head, mut source) = response.into_parts();
+    let switches = head.status == StatusCode::SWITCHING_PROTOCOLS;
+    let visit = switches.then(|| source.take_visit()).flatten();
     let connection = source.connection();
     let from = connection.map(|it| &it.to);
     head.version = Version::HTTP_11;
@@ -131,14 +137,15 @@ fn finish(
         change.apply(&mut head.headers, |variable| request.value_of(variable, from));
     }
     request.record.iter().for_each(|record| record.responded(head.status, from));
-    if head.status == StatusCode::SWITCHING_PROTOCOLS
+    if switches
         && let (Some(client), Some(connection)) = (request.upgrade.take(), connection)
         && let Some(plane) = head.extensions.remove::<OnUpgrade>()
     {
         session.flags.upgraded.set(true);
         session.flags.stays_with_hyper.set(true);
         // As a task of the plane's connection, the tunnel is cut with it.
-        connection.tasks.execute(tunnel(client, plane, request.record.take(), session.begin()));
+        let (record, busy) = (request.record.take(), session.begin());
+        connection.tasks.execute(Tunnel { client, plane, record, visit, busy }.run());
     }
     // A client that got no `100 Continue` may send its body or not, so no request can follow.
     let awaits_continue = request.upload.as_ref().is_some_and(Upload::awaits_continue);
@@ -147,19 +154,4 @@ fn finish(
         head.headers.append(CONNECTION, HeaderValue::from_static("close"));
     }
     Response::from_parts(head, source)
-}
-
-/// Copies between the client and the plane once both have switched protocols.
-async fn tunnel(
-    client: OnUpgrade,
-    plane: OnUpgrade,
-    record: Option<Box<Record>>,
-    _busy: RequestGuard,
-) {
-    // A cut drops this future, and the record with it.
-    record.iter().for_each(|record| record.set_error(Some(Failure::Interrupted)));
-    let Ok((client, plane)) = tokio::try_join!(client, plane) else { return };
-    if copy_bidirectional(&mut TokioIo::new(client), &mut TokioIo::new(plane)).await.is_ok() {
-        record.inspect(|record| record.set_error(None));
-    }
 }

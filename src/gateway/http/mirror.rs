@@ -1,52 +1,28 @@
 //! Copies a sample of safe requests to the standby plane.
 //!
 //! A copy starts when the active plane has answered or failed the original, and runs in a task of
-//! its own. It has its own connection, and passes none of the code that counts users' traffic or
-//! judges servers.
+//! its own.
 
-use std::io;
 use std::sync::atomic::{AtomicU64, AtomicUsize, Ordering};
 use std::sync::{Arc, Mutex, PoisonError};
 use std::time::Duration;
 
-use biplane_io::probe::PathConnection;
-use biplane_model::{Endpoint, PlaneName, RoundTrip, RouteEntry, ServiceName};
-use futures_util::FutureExt as _;
-use http_body_util::BodyExt as _;
-use hyper::body::Incoming;
-use hyper::client::conn::http2;
-use hyper::header::{HeaderName, HeaderValue};
-use hyper::rt::Executor as _;
-use hyper::{Request, Response};
-use hyper_util::rt::TokioIo;
-use tokio::io::AsyncWriteExt as _;
+use biplane_model::{PlaneName, RouteEntry, ServiceName};
 use tokio::sync::{OwnedSemaphorePermit, Semaphore};
-use tokio::time::{Instant, timeout};
-use tokio_util::either::Either;
+use tokio::time::Instant;
 
 use super::attempt::Exchange;
-use super::plane;
-use super::pool::Tasks;
-use super::protocol::PlaneProtocol;
 use super::request::{Kind, Outgoing};
 use super::rules::PathPrefix;
 use super::settings::MirrorSettings;
-use super::upload::RequestBody;
-use super::visit::pattern_of;
-use crate::destination::Destination;
+use super::standby::MARK;
 use crate::lane::RequestOutcome;
+use crate::limits;
 use crate::mirrored::Pair;
-use crate::route::CarriedRoute;
-use crate::shared::GatewayState;
-use crate::{limits, proxy, upstream};
-
-/// The header that marks a copy. Its value is the name of the gateway.
-const MARK: HeaderName = HeaderName::from_static("biplane-mirror");
 
 /// The mirroring of one route on one listener.
 pub(super) struct Mirror {
     settings: MirrorSettings,
-    protocol: PlaneProtocol,
     sample: Sample,
     /// The time until which the copies so far use up `per_second`.
     paid_until: Mutex<Instant>,
@@ -70,10 +46,9 @@ impl Sample {
 }
 
 impl Mirror {
-    pub(super) fn new(settings: MirrorSettings, protocol: PlaneProtocol) -> Self {
+    pub(super) fn new(settings: MirrorSettings) -> Self {
         Self {
             settings,
-            protocol,
             sample: Sample::default(),
             paid_until: Mutex::new(Instant::now()),
             in_flight: Arc::new(Semaphore::new(limits::MIRROR_IN_FLIGHT)),
@@ -147,223 +122,79 @@ impl Exchange<'_> {
     /// otherwise a fault of both planes would look like one of the standby.
     pub(super) fn mirror(&self, plane: &PlaneName, active: RequestOutcome) {
         let Some(mirror) = &self.backend.mirror else { return };
-        if self.request.is_sampled.swap(false, Ordering::Relaxed)
-            && *plane == self.entry.plane
-            && active != RequestOutcome::Cancelled
-            && !self.has_login
-            && !self.entry.no_fallback
-            && self.is_picked(mirror, active)
-            && let Some(copy) = self.copy(mirror, active)
+        let Self { session, entry, request, .. } = *self;
+        if !request.is_sampled.swap(false, Ordering::Relaxed)
+            || *plane != entry.plane
+            || active == RequestOutcome::Cancelled
+            || self.has_login
+            || entry.no_fallback
         {
-            self.session.shared().upstreams.tasks.spawn(copy.run());
+            return;
+        }
+        // Every request is named, so that a page's visitors are known before its first copy.
+        let (shared, visitor) = (session.shared(), request.user.visitor(&request.headers, session));
+        let page = shared.path_names.name(request.path.path(), visitor);
+        if self.is_picked(mirror, active, &page)
+            && let Some(copy) = self.mirrored(mirror, active, page)
+        {
+            shared.upstreams.tasks.spawn(copy);
         }
     }
 
     /// An isolation drill needs a few copies of every page that works, and no others.
-    fn is_picked(&self, mirror: &Mirror, active: RequestOutcome) -> bool {
+    fn is_picked(&self, mirror: &Mirror, active: RequestOutcome, page: &str) -> bool {
         let Some(isolation) = self.entry.isolation else {
             return mirror.sample.picks(mirror.settings.percent);
         };
-        let page = || pattern_of(self.request.path.path());
         let copies = &self.session.shared().under_cut;
         matches!(active, RequestOutcome::Status(..400, _))
             && isolation
                 .round
-                .is_some_and(|it| copies.is_due(it, &self.entry.group, &page(), Instant::now()))
+                .is_some_and(|it| copies.is_due(it, &self.entry.group, page, Instant::now()))
     }
 
-    fn copy(&self, mirror: &Arc<Mirror>, active: RequestOutcome) -> Option<MirroredRequest> {
-        let Self { session, backend, entry, request, .. } = *self;
-        let shared = session.shared();
-        let standby = idle_plane(entry)?;
+    /// Returns the task that sends a copy, and records how its outcome compares with `active`.
+    fn mirrored(
+        &self,
+        mirror: &Mirror,
+        active: RequestOutcome,
+        page: String,
+    ) -> Option<impl Future<Output = ()> + use<>> {
+        let (shared, entry) = (Arc::clone(self.session.shared()), Arc::clone(self.entry));
+        let (route, standby) = (self.backend.route.name.clone(), idle_plane(&entry)?.clone());
         let Some(slot) = mirror.admit(Instant::now()) else {
-            count(&backend.route.name, standby, "skipped");
+            count(&route, &standby, "skipped");
             return None;
         };
-        let position = mirror.turn.fetch_add(1, Ordering::Relaxed) % entry.servers(standby).count();
-        let lane = backend.route.lane(standby);
-        let to = Destination { entry: Arc::clone(entry), lane, position };
-        let mut copied = request.for_server(session, backend, &to, backend.settings.http2).ok()?;
-        let gateway = HeaderValue::try_from(shared.settings.load().name.as_str()).ok()?;
-        copied.headers_mut().insert(MARK, gateway);
-        let path = request.path.path();
-        let mut paths = vec![mirror.listed(path)?.to_string(), pattern_of(path)];
-        paths.dedup();
         // A page that is slow on the active plane may be slow on the standby too.
         let grace = if entry.isolation.is_some() {
             limits::UNDER_CUT_TIMEOUT
         } else {
             limits::MIRROR_TIMEOUT
         };
-        let time_limit = grace + 2 * active.wait().unwrap_or_default();
-        let version = session.client.proxy_protocol.or(entry.proxy_protocol);
-        Some(MirroredRequest {
-            request: copied,
-            active,
-            paths,
-            _slot: slot,
-            path: StandbyPath {
-                shared: Arc::clone(shared),
-                mirror: Arc::clone(mirror),
-                route: Arc::clone(&backend.route),
-                to,
-                proxy_header: version.map(|it| proxy::header(it, Some(session.client.ends))),
-                time_limit: time_limit.min(backend.settings.response_timeout),
-            },
+        let turn = mirror.turn.fetch_add(1, Ordering::Relaxed);
+        let copy = self.copy_for(&standby, turn, grace + 2 * active.wait().unwrap_or_default())?;
+        let mut paths = vec![mirror.listed(self.request.path.path())?.to_string(), page];
+        paths.dedup();
+        Some(async move {
+            let _slot = slot;
+            let is_idle =
+                |now: &RouteEntry| idle_plane(now).is_some() && now.isolation == entry.isolation;
+            let Some(outcome) = copy.send(is_idle).await else {
+                return count(&route, &standby, "skipped");
+            };
+            if let RequestOutcome::Status(_, wait) = outcome {
+                let labels = [("route", route.to_string()), ("plane", standby.to_string())];
+                metrics::histogram!("biplane_gateway_mirror_duration_seconds", &labels)
+                    .record(wait);
+            }
+            let pair = Pair { active, standby: outcome };
+            count(&route, &standby, pair.agreement().label());
+            match entry.isolation.and_then(|it| it.round).zip(paths.last()) {
+                Some((round, page)) => shared.under_cut.record(round, &entry.group, page, pair),
+                None => shared.mirrored.record(&entry, &standby, &paths, pair),
+            }
         })
-    }
-}
-
-/// A copy that has yet to be sent.
-struct MirroredRequest {
-    request: Request<RequestBody>,
-    /// The outcome of the original.
-    active: RequestOutcome,
-    /// The names under which the result is recorded. The last one is the page's.
-    paths: Vec<String>,
-    path: StandbyPath,
-    _slot: OwnedSemaphorePermit,
-}
-
-impl MirroredRequest {
-    async fn run(self) {
-        let Self { request, active, paths, path, _slot } = self;
-        let StandbyPath { shared, route, to, .. } = &path;
-        let tasks =
-            Tasks { cut: shared.stop.child_token(), tracker: shared.upstreams.tasks.clone() };
-        let _closes_connection = tasks.cut.clone().drop_guard();
-        let compare = async {
-            let standby = match path.send(request, &tasks).await {
-                Ok((response, wait)) => {
-                    let labels =
-                        [("route", route.name.to_string()), ("plane", to.plane().to_string())];
-                    metrics::histogram!("biplane_gateway_mirror_duration_seconds", &labels)
-                        .record(wait);
-                    let status = RequestOutcome::Status(response.status().as_u16(), wait);
-                    if breaks_off(response).await { RequestOutcome::Error } else { status }
-                }
-                Err(CopyError::Local) => return count(&route.name, to.plane(), "skipped"),
-                Err(CopyError::Plane) => RequestOutcome::Error,
-            };
-            let pair = Pair { active, standby };
-            count(&route.name, to.plane(), pair.agreement().label());
-            match to.entry.isolation.and_then(|it| it.round).zip(paths.last()) {
-                Some((round, page)) => shared.under_cut.record(round, &to.entry.group, page, pair),
-                None => shared.mirrored.record(&to.entry, to.plane(), &paths, pair),
-            }
-        };
-        tokio::select! {
-            biased;
-            () = path.withdrawn() => {}
-            () = compare => {}
-        }
-    }
-}
-
-/// Reads a body, so that the server does its whole work, and returns whether it breaks off. One that
-/// is too long or too slow to be read to its end does not.
-async fn breaks_off(response: Response<Incoming>) -> bool {
-    let (mut body, mut read) = (response.into_body(), 0);
-    let discard = async {
-        while read < limits::MIRROR_BODY_BYTES
-            && let Some(frame) = body.frame().await
-        {
-            let Ok(frame) = frame else { return true };
-            read += frame.data_ref().map_or(0, bytes::Bytes::len);
-        }
-        false
-    };
-    timeout(limits::MIRROR_TIMEOUT, discard).await.unwrap_or(false)
-}
-
-/// The reason why a copy got no response.
-enum CopyError {
-    /// This host could not send it, which says nothing about the plane.
-    Local,
-    Plane,
-}
-
-/// How a copy reaches the standby plane.
-struct StandbyPath {
-    shared: Arc<GatewayState>,
-    mirror: Arc<Mirror>,
-    route: Arc<CarriedRoute>,
-    /// The server to try first.
-    to: Destination,
-    proxy_header: Option<Vec<u8>>,
-    /// The time in which the plane must begin its response.
-    time_limit: Duration,
-}
-
-impl StandbyPath {
-    /// Completes when the plane may get no more copies, or the gateway stops.
-    async fn withdrawn(&self) {
-        let mut entries = self.route.entry.subscribe();
-        let is_idle = |now: &Arc<RouteEntry>| {
-            self.to.is_current(now)
-                && idle_plane(now).is_some()
-                && now.isolation == self.to.entry.isolation
-        };
-        tokio::select! {
-            () = entries.wait_for(|now| !now.as_ref().is_some_and(is_idle)).map(drop) => {}
-            () = self.shared.stop.cancelled() => {}
-        }
-    }
-
-    /// Returns the head of the response, and the time that it took. Connecting is left out of that
-    /// time, since most of the users' requests find an open connection.
-    async fn send(
-        &self,
-        request: Request<RequestBody>,
-        tasks: &Tasks,
-    ) -> Result<(Response<Incoming>, Duration), CopyError> {
-        let (stream, http2) = match self.connect().await? {
-            PathConnection::Raw(stream) => (Either::Left(stream), false),
-            PathConnection::Plain { stream, http2 } => (Either::Left(stream), http2),
-            PathConnection::Tls { stream, http2 } => (Either::Right(stream), http2),
-        };
-        let (stream, began) = (TokioIo::new(stream), Instant::now());
-        let response = async {
-            if http2 {
-                let (mut sender, connection) = http2::handshake(tasks.clone(), stream).await?;
-                tasks.execute(connection.map(drop));
-                sender.send_request(request).await
-            } else {
-                let (mut sender, connection) = plane::http1_client().handshake(stream).await?;
-                tasks.execute(connection.map(drop));
-                sender.send_request(request).await
-            }
-        };
-        match timeout(self.time_limit, response).await {
-            Ok(Ok(response)) => Ok((response, began.elapsed())),
-            Ok(Err(_)) | Err(_) => Err(CopyError::Plane),
-        }
-    }
-
-    /// Connects to the first server that accepts, as a user's request would.
-    async fn connect(&self) -> Result<PathConnection, CopyError> {
-        let servers = self.to.entry.servers(self.to.plane());
-        let count = servers.clone().count();
-        let in_turn: Vec<&Endpoint> = servers.cycle().skip(self.to.position).take(count).collect();
-        let time_limit = self.shared.settings.load().connect_timeout + RoundTrip::SUPPORTED;
-        for server in in_turn {
-            let deadline = Instant::now() + time_limit;
-            let mut stream = match upstream::connect(&self.shared.names, server, deadline).await {
-                Ok(stream) => stream,
-                Err(error) if error.is_own() => return Err(CopyError::Local),
-                Err(_) => continue,
-            };
-            let secured = async {
-                stream.write_all(self.proxy_header.as_deref().unwrap_or_default()).await?;
-                self.mirror.protocol.secure(stream, self.to.plane(), server).await
-            };
-            let secured: Result<io::Result<_>, _> =
-                timeout(time_limit * limits::UPSTREAM_HANDSHAKE, secured).await;
-            if let Ok(Ok(connection)) = secured {
-                return Ok(connection);
-            }
-        }
-        Err(CopyError::Plane)
     }
 }
 
@@ -377,12 +208,6 @@ mod tests {
             assert!(!is_normal(path), "{path}");
         }
         assert!(is_normal("/") && is_normal("/api/v1.2/a%20b"));
-    }
-
-    #[test]
-    fn results_are_grouped_without_ids() {
-        let patterns = ["/", "/api/v2/cart/items", "/users/7/", "/o/9f86d081", "/to/ann@a.test"];
-        assert_eq!(patterns.map(pattern_of), ["/", "/api/v2/cart", "/users/*", "/o/*", "/to/*"]);
     }
 
     #[test]

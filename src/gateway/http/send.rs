@@ -5,11 +5,13 @@ use std::pin::pin;
 use std::sync::Arc;
 
 use biplane_model::PlaneName;
+use futures_util::FutureExt as _;
 use hyper::body::Incoming;
 use hyper::header::{CONTENT_LENGTH, EXPECT, HeaderValue};
 use hyper::{Request, Response, StatusCode};
 use tokio::time::{Instant, timeout, timeout_at};
 
+use super::abandoned::Outlasting;
 use super::attempt::{Exchange, Outcome, PlaneResponse};
 use super::failure::Failure;
 use super::headers::{self, Coding};
@@ -20,6 +22,7 @@ use super::settings::Reuse;
 use super::upload::{self, RequestBody, Upload};
 use super::{login, plane};
 use crate::destination::Destination;
+use crate::in_flight::Slot;
 use crate::limits;
 use crate::link::LinkError;
 use crate::servers::ServerFault;
@@ -72,19 +75,19 @@ impl Exchange<'_> {
     }
 
     /// Sends the request to a server, and records what that says about the server's health.
-    pub(super) async fn send(&self, to: &Destination, now: Instant) -> Outcome {
+    pub(super) async fn send(&self, to: &Destination, slot: &Slot, now: Instant) -> Outcome {
         let new_record = || self.request.record.as_ref().map(|record| record.attempt(to));
         let mut record = new_record();
         let outcome = 'sent: {
             if let Some(connection) = self.pooled_connection(to, now) {
-                let outcome = self.ask(connection, now, true).await;
+                let outcome = self.ask(connection, slot, now, true).await;
                 if !self.needs_new_connection(&outcome, now) {
                     break 'sent outcome;
                 }
                 record.inspect(|record| record.ended(status_of(&outcome)));
                 record = new_record();
             }
-            Box::pin(self.send_on_new_connection(to, record.as_ref())).await
+            Box::pin(self.send_on_new_connection(to, slot, record.as_ref())).await
         };
         match &outcome {
             Ok(answer) if !self.is_error(answer) => to.succeeded(),
@@ -97,7 +100,7 @@ impl Exchange<'_> {
 
     /// Sends the request on the connection on which its client has logged in. Returns `None` if the
     /// request needs another one.
-    pub(super) async fn send_with_login(&self, plane: &PlaneName) -> Option<Outcome> {
+    pub(super) async fn send_with_login(&self, plane: &PlaneName, slot: &Slot) -> Option<Outcome> {
         let Self { session, backend, request, .. } = *self;
         // A login from one HTTP/2 stream must not serve the next stream, which may be another
         // user's.
@@ -109,7 +112,7 @@ impl Exchange<'_> {
         timeout(time_limit, connection.ready()).await.ok().filter(|ready| *ready)?;
         let record = request.record.as_ref().map(|record| record.attempt(&connection.to));
         let now = Instant::now();
-        let outcome = self.ask(self.for_this_client(connection), now, true).await;
+        let outcome = self.ask(self.for_this_client(connection), slot, now, true).await;
         record.inspect(|record| record.ended(status_of(&outcome)));
         (!self.needs_new_connection(&outcome, now)).then_some(outcome)
     }
@@ -123,6 +126,7 @@ impl Exchange<'_> {
     async fn send_on_new_connection(
         &self,
         to: &Destination,
+        slot: &Slot,
         record: Option<&AttemptRecord<'_>>,
     ) -> Outcome {
         let Self { session, backend, .. } = *self;
@@ -142,7 +146,7 @@ impl Exchange<'_> {
             } else {
                 Checkout::new(connection, Owner::Request)
             };
-            match self.ask(connection, Instant::now(), false).await {
+            match self.ask(connection, slot, Instant::now(), false).await {
                 Err(Failure::Unreachable) => {}
                 outcome => return outcome,
             }
@@ -171,10 +175,24 @@ impl Exchange<'_> {
 
     /// Sends the request on a connection, and waits for the head of the response. `Unreachable`
     /// means that the plane has not processed the request.
-    async fn ask(&self, mut connection: Checkout, began: Instant, reused: bool) -> Outcome {
+    async fn ask(
+        &self,
+        mut connection: Checkout,
+        slot: &Slot,
+        began: Instant,
+        reused: bool,
+    ) -> Outcome {
         let request = self.request;
         let sent = self.request_for(&connection)?;
-        let sent = pin!(connection.send(sent));
+        let sent = connection.send(sent);
+        // An HTTP/2 server is told when its client leaves.
+        let sent = pin!(if slot.is_limited() && !connection.is_http2() {
+            let (tasks, time_limit) =
+                (connection.tasks.clone(), self.backend.settings.response_timeout);
+            Outlasting::new(Box::pin(sent), slot.clone(), tasks, time_limit).left_future()
+        } else {
+            sent.right_future()
+        });
         let mut error = match self.in_time(sent, began).await? {
             Ok(response) => return self.accept(response, connection),
             Err(error) => error,
@@ -236,7 +254,15 @@ impl Exchange<'_> {
         } else if hop.closes || completes_login {
             connection.owner = Owner::Request;
         }
-        Ok(PlaneResponse { response, connection, ahead: None })
+        let is_rate_limited =
+            self.visit.as_ref().is_some_and(|it| it.is_rate_limited(status.as_u16()));
+        Ok(PlaneResponse {
+            response,
+            connection,
+            ahead: None,
+            slot: Slot::default(),
+            is_rate_limited,
+        })
     }
 
     fn log_no_response(&self, to: &Destination, why: &str, reused: bool) {

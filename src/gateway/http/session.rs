@@ -1,9 +1,11 @@
 //! The state shared by the requests of one client connection.
 
-use std::sync::Arc;
+use std::net::{Ipv4Addr, Ipv6Addr};
 use std::sync::atomic::{AtomicBool, AtomicU32, AtomicUsize, Ordering};
+use std::sync::{Arc, OnceLock};
 
 use hyper::header::HeaderValue;
+use tokio::time::Instant;
 
 use super::front::HttpFrontend;
 use super::login::Logins;
@@ -44,8 +46,6 @@ pub(super) struct Flags {
     pub(super) stays_with_hyper: Flag,
     /// The client may be sending the rest of a refused request.
     pub(super) unread_input: Flag,
-    /// The client closed its side [`crate::limits::HALF_CLOSED`] ago, and now counts as gone.
-    pub(super) gone: Flag,
     /// The connection has switched to another protocol.
     pub(super) upgraded: Flag,
 }
@@ -60,6 +60,8 @@ pub(super) struct Session {
     pub(super) is_trusted: bool,
     pub(super) logins: Arc<Logins>,
     pub(super) flags: Flags,
+    /// When an HTTP/1 client closed its side, while it was waiting for a response.
+    pub(super) closed_at: OnceLock<Instant>,
     place: ConnectionSlot,
     /// The number of requests, uploads and tunnels in flight.
     busy: AtomicUsize,
@@ -72,8 +74,17 @@ impl Session {
         let address = HeaderValue::try_from(client.address().to_string());
         let address = address.expect("an IP address is a valid header value");
         let is_trusted = front.mode.trusts(client.address());
-        let (logins, flags, busy, begun) = Default::default();
-        Self { front, client, address, is_trusted, logins, flags, place, busy, begun }
+        let (logins, flags, closed_at, busy, begun) = Default::default();
+        Self { front, client, address, is_trusted, logins, flags, closed_at, place, busy, begun }
+    }
+
+    /// Returns whether the client is one of `trusted_proxies`, or runs on this host, as a tunnel does.
+    pub(super) fn is_known_proxy(&self) -> bool {
+        let address = self.client.address();
+        self.is_trusted
+            || address == self.client.ends.destination.ip()
+            || address == Ipv4Addr::LOCALHOST
+            || address == Ipv6Addr::LOCALHOST
     }
 
     pub(super) const fn shared(&self) -> &Arc<GatewayState> {

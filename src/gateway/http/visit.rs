@@ -6,32 +6,47 @@ use std::time::Duration;
 
 use biplane_kernel::experiment::{Arm, Plan};
 use biplane_kernel::served::limits::ROUTE_CHARS;
-use biplane_kernel::served::{Answer, Attempt, FailureKind, Page, Request, RouteName, plane_index};
+use biplane_kernel::served::{
+    Answer, Attempt, CopyResult, FailureKind, Page, Request, RouteName, plane_index,
+};
 use biplane_model::{PlaneName, RouteEntry, ServiceName, legible, lot};
 use fnv::FnvHasher;
 use foldhash::quality::FixedState;
 use hyper::Method;
-use hyper::header::HeaderName;
+use hyper::header::{HeaderMap, HeaderName, USER_AGENT};
 use hyper::http::uri::{Authority, PathAndQuery};
 
-use super::attempt::Exchange;
+use super::attempt::{Ending, Exchange};
+use super::paths::{Visitor, segments_of};
 use super::request::{Kind, Outgoing};
 use crate::lane::RequestOutcome;
+use crate::limits;
 use crate::link::is_available;
 use crate::records::GroupRecord;
+use crate::shared::GatewayState;
 
-/// Number of segments by which paths are grouped.
-const SEGMENTS: usize = 3;
-/// A longer segment counts as an id.
-const SEGMENT_BYTES: usize = 24;
+/// How the `User-Agent` of other products' health checks begins.
+const HEALTH_CHECKS: [&str; 7] = [
+    "kube-probe/",
+    "ELB-HealthChecker/",
+    "GoogleHC/",
+    "Amazon-Route53-Health-Check-Service",
+    "Consul Health Check",
+    "Envoy/HC",
+    "Blackbox Exporter/",
+];
 
 /// Collects the attempts of a request, and counts it when it is dropped.
 pub(super) struct Visit {
+    shared: Arc<GatewayState>,
     record: Arc<GroupRecord>,
     request: Mutex<Request>,
     pub(super) plan: Plan,
     /// Whether another gateway may request the same page.
     is_repeatable: bool,
+    /// Whether the other plane may get a copy.
+    may_copy: bool,
+    visitor: Visitor,
     route: ServiceName,
     method: Method,
     host: Option<Authority>,
@@ -39,14 +54,14 @@ pub(super) struct Visit {
 }
 
 impl Visit {
-    /// Begins a request that would go to `first`, and then to `other`. A probe is no visit.
+    /// Begins a request that would go to `first`, and then to `other`. A health check is no visit.
     pub(super) fn begin(
         exchange: &Exchange<'_>,
         first: &PlaneName,
         other: Option<&PlaneName>,
     ) -> Option<Box<Self>> {
         let Exchange { session, backend, entry, request, has_login, .. } = *exchange;
-        if request.is_probe {
+        if request.is_probe || !backend.is_judged || is_health_check(&request.headers) {
             return None;
         }
         let (record, plane) = (session.shared().records.of_entry(entry), plane_index(entry, first));
@@ -56,32 +71,37 @@ impl Visit {
             && backend.settings.retry
             && !backend.has_own_timeout
             && !has_login;
-        let may_sample = is_repeatable
-            && entry.max_errors.is_some()
-            && other.is_some_and(|other| is_available(entry, other));
+        let may_copy = is_repeatable && other.is_some_and(|other| is_available(entry, other));
+        let may_sample = may_copy && entry.max_errors.is_some();
         let plan =
             if may_sample { record.with(|it, now| it.plan(now, plane)) } else { Plan::default() };
-        let Hashes { route, url, fingerprint } = Hashes::of(&backend.route.name, request);
+        let route = route_hash(&backend.route.name, request);
+        // A trusted proxy's headers have given the user's own address.
+        let has_proxy_headers = !session.is_trusted && request.headers.keys().any(names_proxy);
+        let is_from_proxy = has_proxy_headers || request.user.is_known_proxy(session);
         let counted = Request {
             epoch: entry.epoch,
             plane,
             client: lot(request.user.address, b""),
+            is_from_proxy,
             route,
-            url,
-            fingerprint,
+            fingerprint: if is_from_proxy { fingerprint(route, request) } else { 0 },
             is_write: !request.is_safe(),
             is_connection: false,
             is_injected: false,
             plan,
             attempts: [None; 3],
             served_by: None,
-            is_dropped: false,
+            dropped: None,
         };
         Some(Box::new(Self {
+            shared: Arc::clone(session.shared()),
             record,
             request: Mutex::new(counted),
             plan,
             is_repeatable,
+            may_copy,
+            visitor: request.user.visitor(&request.headers, session),
             route: backend.route.name.clone(),
             method: request.method.clone(),
             host: request.host.clone(),
@@ -107,22 +127,60 @@ impl Visit {
         self.is_diverted() && self.request().plane != plane_index(entry, plane)
     }
 
-    /// Records the outcome of an attempt, as far as the head of its response shows it.
-    pub(super) fn note(&self, exchange: &Exchange<'_>, plane: &PlaneName, outcome: RequestOutcome) {
-        let answer = match outcome {
-            RequestOutcome::Status(status, _) => {
+    /// Returns whether a response with this status comes from a rate limiter.
+    pub(super) fn is_rate_limited(&self, status: u16) -> bool {
+        matches!(status, 429 | 503) && {
+            let client = self.request().client;
+            self.record.with(|record, now| record.is_rate_limited(now, client, status))
+        }
+    }
+
+    /// Records how an attempt has ended, as far as the head of its response shows it.
+    pub(super) fn note(&self, exchange: &Exchange<'_>, plane: &PlaneName, ending: Ending) {
+        let outcome = ending.outcome();
+        let answer = match (ending, outcome) {
+            (Ending::Shed, _) | (_, RequestOutcome::Cancelled) => return,
+            // Errors during a `delay` drill are real ones, except for the timeouts that it causes.
+            (_, RequestOutcome::Timeout) if exchange.is_delayed() => Answer::Maintenance,
+            (Ending::GaveUp(_), _) => Answer::GaveUp,
+            (Ending::RateLimited(_), _) => Answer::Limited,
+            (_, RequestOutcome::Status(status, _)) => {
                 Answer::of_status(status, &exchange.backend.settings.retry_statuses)
             }
-            RequestOutcome::Error => Answer::Failed(FailureKind::NoResponse),
-            // Errors during a `delay` drill are real ones, except for the timeouts that it causes.
-            RequestOutcome::Timeout if exchange.is_delayed() => Answer::Maintenance,
-            RequestOutcome::Timeout => Answer::Failed(FailureKind::Timeout),
-            RequestOutcome::Cancelled => return,
+            (_, RequestOutcome::Error) => Answer::Failed(FailureKind::NoResponse),
+            (_, RequestOutcome::Timeout) => Answer::Failed(FailureKind::Timeout),
         };
-        let wait = outcome.wait().unwrap_or(Duration::ZERO);
+        let wait = match ending {
+            Ending::GaveUp(waited) => waited,
+            _ => outcome.wait().unwrap_or(Duration::ZERO),
+        };
+        let (index, status) = (plane_index(exchange.entry, plane), outcome.status());
         let mut request = self.request();
         request.is_injected = exchange.request.drill.get().is_some() && !exchange.is_delayed();
-        request.add(Attempt { plane: plane_index(exchange.entry, plane), answer, wait });
+        request.add(Attempt { plane: index, answer, status, wait });
+        if matches!(answer, Answer::Redirect | Answer::Refusal)
+            && self.may_copy
+            && index == request.plane
+            && let Some(status) = status
+        {
+            self.ask_other_plane(exchange, plane, request.route, status);
+        }
+    }
+
+    /// Copies a request that `plane` has redirected or refused, if the record wants to compare that.
+    fn ask_other_plane(&self, exchange: &Exchange<'_>, plane: &PlaneName, route: u32, status: u16) {
+        let index = plane_index(exchange.entry, plane);
+        if self.record.with(|record, now| record.wants_copy(now, route, index, status))
+            && let Some(other) = exchange.entry.upstream.keys().find(|it| *it != plane)
+            && let Some(copy) = exchange.copy_for(other, route as usize, limits::COPY_TIMEOUT)
+        {
+            let record = Arc::clone(&self.record);
+            self.shared.upstreams.tasks.spawn(async move {
+                let Some(outcome) = copy.send(|_| true).await else { return };
+                let result = CopyResult::of(status, outcome.status());
+                record.with(|record, now| record.add_copy(now, route, index, result));
+            });
+        }
     }
 
     /// Records that the plane did not complete the response that the user was getting.
@@ -133,7 +191,8 @@ impl Visit {
     }
 
     fn name(&self) -> RouteName {
-        let (path, pattern) = (self.path.path(), pattern_of(self.path.path()));
+        let path = self.path.path();
+        let pattern = self.shared.path_names.name(path, self.visitor);
         let is_plain = self.is_repeatable
             && self.method == Method::GET
             && path.trim_end_matches('/') == pattern.trim_end_matches('/');
@@ -152,53 +211,35 @@ impl Drop for Visit {
     }
 }
 
-/// Returns the first segments of a path, with `*` for ids.
-fn segments_of(path: &str) -> impl Iterator<Item = &str> {
-    let is_id = |segment: &str| {
-        let digits = segment.bytes().filter(u8::is_ascii_digit).count();
-        segment.len() > SEGMENT_BYTES
-            || digits > 2
-            || digits == segment.len()
-            || segment.contains(['@', '%', ';'])
-    };
-    let segments = path.split('/').filter(|segment| !segment.is_empty()).take(SEGMENTS);
-    segments.map(move |it| if is_id(it) { "*" } else { it })
+fn is_health_check(headers: &HeaderMap) -> bool {
+    let agent = headers.get(USER_AGENT).map_or(&[][..], |it| it.as_bytes());
+    HEALTH_CHECKS.iter().any(|name| agent.starts_with(name.as_bytes()))
 }
 
-/// Returns the name under which a path's results are grouped.
-pub(super) fn pattern_of(path: &str) -> String {
-    format!("/{}", Vec::from_iter(segments_of(path)).join("/"))
-}
-
-/// See the fields of [`Request`].
-struct Hashes {
-    route: u32,
-    url: u64,
-    fingerprint: u64,
-}
-
-impl Hashes {
-    fn of(route: &ServiceName, request: &Outgoing) -> Self {
-        let mut hasher = FnvHasher::default();
-        let host = request.host.as_ref().map_or("", Authority::host);
-        for part in [route.as_str(), host].into_iter().chain(segments_of(request.path.path())) {
-            hasher.write(part.as_bytes());
-            hasher.write_u8(b'/');
-        }
-        hasher.write_u8(request.is_safe().into());
-        let route = hasher.finish();
-        // The other two stay in this process. Queries and cookies are long, and FNV reads single bytes.
-        let mut hasher = FixedState::with_seed(route).build_hasher();
-        hasher.write(request.method.as_str().as_bytes());
-        hasher.write(request.path.as_str().as_bytes());
-        let url = hasher.finish();
-        // Behind a proxy, no two users send the same headers.
-        if !request.headers.keys().any(names_proxy) {
-            let headers = request.headers.iter().filter(|(name, _)| !is_unique(name));
-            headers.for_each(|(_, value)| hasher.write(value.as_bytes()));
-        }
-        Self { route: (route >> 32) as u32 ^ route as u32, url, fingerprint: hasher.finish() }
+/// See [`Request::route`].
+fn route_hash(route: &ServiceName, request: &Outgoing) -> u32 {
+    let mut hasher = FnvHasher::default();
+    let host = request.host.as_ref().map_or("", Authority::host);
+    for part in [route.as_str(), host].into_iter().chain(segments_of(request.path.path())) {
+        hasher.write(part.as_bytes());
+        hasher.write_u8(b'/');
     }
+    hasher.write_u8(request.is_safe().into());
+    let hash = hasher.finish();
+    (hash >> 32) as u32 ^ hash as u32
+}
+
+/// See [`Request::fingerprint`]. It stays in this process, and FNV is slow for long queries and cookies.
+fn fingerprint(route: u32, request: &Outgoing) -> u64 {
+    let mut hasher = FixedState::with_seed(route.into()).build_hasher();
+    hasher.write(request.method.as_str().as_bytes());
+    hasher.write(request.path.as_str().as_bytes());
+    // Behind a proxy that names them, no two users send the same headers.
+    if !request.headers.keys().any(names_proxy) {
+        let headers = request.headers.iter().filter(|(name, _)| !is_unique(name));
+        headers.for_each(|(_, value)| hasher.write(value.as_bytes()));
+    }
+    hasher.finish()
 }
 
 fn names_proxy(header: &HeaderName) -> bool {

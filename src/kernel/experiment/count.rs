@@ -43,7 +43,7 @@ impl Count {
 
     /// Returns whether the share of failures is higher than that of `other`, with a χ² of at least
     /// `bound`. This is the test of two rates with Yates' correction.
-    pub(super) fn fails_significantly_more(self, other: Self, bound: u128) -> bool {
+    pub(crate) fn fails_significantly_more(self, other: Self, bound: u128) -> bool {
         // Scaling both counts down prevents an overflow, and only weakens the evidence.
         let halvings =
             (self.requests.max(other.requests) >> 16).checked_ilog2().map_or(0, |n| n + 1);
@@ -106,7 +106,7 @@ impl AddAssign for Results {
     }
 }
 
-/// What one gateway observes of a group's users on one plane. It leaves out the client with the
+/// What one gateway observes of a group's users on one plane. It leaves out the two clients with the
 /// most failures.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[cfg_attr(feature = "schemas", derive(schemars::JsonSchema))]

@@ -50,7 +50,7 @@ impl From<Outcome> for Count {
     }
 }
 
-/// A finished request, unless it is from the client with the most failures.
+/// A finished request, unless it is from one of the two clients with the most failures.
 #[derive(Clone, Copy, Debug)]
 pub struct Request {
     pub plan: Plan,

@@ -122,6 +122,9 @@ pub enum Command {
         is_worse: bool,
         /// Their requests and failures.
         after: crate::served::Share,
+        /// The requests on which they are worse off. Since ruleset 14.
+        #[serde(default, skip_serializing_if = "Option::is_none")]
+        evidence: Option<crate::served::Worse>,
     },
     /// The controllers find the way in of one of the group's planes dead, or, without `votes`, no
     /// longer do. Since ruleset 13.

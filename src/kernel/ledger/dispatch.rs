@@ -83,7 +83,7 @@ pub(super) fn apply_command(l: &mut Ledger, e: &mut Entry, command: Command) {
         Command::ObserverLost { observer, incarnation } => observer_lost(l, e, observer, incarnation),
         Command::UsersFail { group, plane, gateways, context } => users_fail(l, e, &group, plane, &gateways, context.as_ref()),
         Command::Impact { group, outage, impact } => note_impact(l, e, &group, outage, impact),
-        Command::TrialFailed { switchover, is_worse, after } => trial_failed(l, e, switchover, is_worse, after),
+        Command::TrialFailed { switchover, is_worse, after, evidence } => trial_failed(l, e, switchover, is_worse, after, evidence.as_ref()),
         Command::WayIn { group, votes } => judge_way_in(l, e, &group, votes.as_ref()),
         Command::Withdraw { group, addresses } => withdraw(l, e, &group, addresses),
         Command::HoldUsers { switchover, stage } => hold_users(l, e, switchover, stage),

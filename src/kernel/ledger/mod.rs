@@ -286,7 +286,7 @@ pub mod limits {
     pub const OUTAGES_KEPT: usize = 1_000;
     /// Time after a move in which failing users count against it.
     pub const MOVE_WATCHED: Duration = Duration::from_secs(5 * 60);
-    /// Time after which a trial that failed no longer blocks one in a new outage.
+    /// Time for which a trial that has failed is remembered, and an aborted one is not repeated.
     pub const SETBACK_KEPT: Duration = Duration::from_secs(3_600);
     /// Maximum length, in characters, of the stored error of a failed check. Longer errors are
     /// truncated.

@@ -87,6 +87,11 @@ impl History {
         }
     }
 
+    /// Returns the history of what users got, in which the requests that retries saved have not failed.
+    pub(crate) fn after_retries(&self) -> Self {
+        Self(self.0.iter().map(|it| Second { totals: it.totals.after_retries(), ..*it }).collect())
+    }
+
     fn between(&self, after: WallTime, until: WallTime) -> impl Iterator<Item = &Second> {
         self.0.iter().filter(move |it| after < it.at && it.at <= until)
     }

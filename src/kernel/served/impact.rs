@@ -89,6 +89,7 @@ impl Failing {
             FailureKind::Timeout => reasons::failure_timeout(),
             FailureKind::Cut => reasons::failure_cut(),
             FailureKind::Unusual => reasons::failure_unusual(),
+            FailureKind::Limit => reasons::failure_limit(),
         };
         let routes = Some(&self.routes).filter(|it| !it.is_empty()).map(|it| it.reason());
         reasons::failing(&percent, &requests, &kind, &routes)

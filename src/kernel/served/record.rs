@@ -1,135 +1,29 @@
 //! One gateway's record of what a group's users got.
 
 use std::collections::{BTreeMap, VecDeque};
-use std::time::Duration;
 
 use biplane_model::mutants::{self, Mutant};
 use biplane_model::{DrillId, Epoch, Moment, PlaneName, RouteEntry, whole_ms};
 
+use super::changes::CopyResult;
+use super::clients::{Fingerprints, Limiter, RecentClients, WorstClient};
 use super::limits;
 use super::report::{PageResults, PagesToCheck, ServedReport};
+use super::request::{Answer, Attempt, Request, plane_index};
+use super::routes::{RouteName, Routes, UsualRoute, Verdict};
 use super::tally::Traffic;
 use super::totals::{FailureKind, UserTotals};
-use super::usual::{Judgement, Response, RouteName, Usual, UsualRoute};
-use super::worst_client::{Fingerprints, WorstClient};
-use crate::experiment::{self, Arm, Count, Experiment, Observation, Outcome, Plan, Results};
+use super::worse::{Fading, Outcomes};
+use crate::experiment::{Count, Experiment, Observation, Outcome, Plan, Results};
 
-/// How a plane answered one attempt.
+/// What a request says about a plane.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Answer {
-    /// A status below 300, or 304. For a connection, any first response that is no HTTP 5xx.
-    Success,
-    Redirect,
-    /// A 4xx status.
-    Refusal,
-    /// A 5xx status that is not in `retry_statuses`, such as that of a maintenance page. It fails
-    /// users, but is no reason to leave a plane.
-    Maintenance,
-    Failed(FailureKind),
-}
-
-impl Answer {
-    /// Classifies the status of a complete response.
-    pub fn of_status(status: u16, retry_statuses: &[u16]) -> Self {
-        match status {
-            ..300 | 304 => Self::Success,
-            _ if retry_statuses.contains(&status) => Self::Failed(FailureKind::ServerError),
-            300..400 => Self::Redirect,
-            400..500 => Self::Refusal,
-            500.. => Self::Maintenance,
-        }
-    }
-
-    const fn failure(self) -> Option<FailureKind> {
-        match self {
-            Self::Success | Self::Redirect | Self::Refusal => None,
-            Self::Maintenance => Some(FailureKind::ServerError),
-            Self::Failed(kind) => Some(kind),
-        }
-    }
-
-    const fn outcome(self) -> Outcome {
-        match self {
-            Self::Success => Outcome::Passed,
-            Self::Redirect | Self::Refusal | Self::Maintenance => Outcome::Rejected,
-            Self::Failed(_) => Outcome::Failed,
-        }
-    }
-}
-
-/// One request to one plane.
-#[derive(Clone, Copy, Debug)]
-pub struct Attempt {
-    /// See [`plane_index`].
-    pub plane: usize,
-    pub answer: Answer,
-    /// The time until the response began.
-    pub wait: Duration,
-}
-
-/// A user's request or connection that has ended.
-#[derive(Clone, Copy, Debug)]
-pub struct Request {
-    pub epoch: Epoch,
-    /// The plane that the user is sent to.
-    pub plane: usize,
-    /// A hash of the client's address.
-    pub client: u64,
-    /// A hash of the host, the pattern of the path, and `is_write`. All gateways compute the same.
-    pub route: u32,
-    /// A hash of the whole URL.
-    pub url: u64,
-    /// A hash of everything that a client could change to provoke an error.
-    pub fingerprint: u64,
-    pub is_write: bool,
-    /// Whether it is a TCP connection. In some protocols, no server ever responds.
-    pub is_connection: bool,
-    /// Whether a drill has failed it. The answer to a delayed request is the plane's own.
-    pub is_injected: bool,
-    pub plan: Plan,
-    /// In the order in which they ended.
-    pub attempts: [Option<Attempt>; 3],
-    /// The plane whose response the user got.
-    pub served_by: Option<usize>,
-    /// Whether the gateway failed it, for example for lack of a lease, or by cutting it.
-    pub is_dropped: bool,
-}
-
-impl Request {
-    pub fn add(&mut self, attempt: Attempt) {
-        if let Some(free) = self.attempts.iter_mut().find(|it| it.is_none()) {
-            *free = Some(attempt);
-        }
-    }
-
-    /// Returns the attempt whose response the user got.
-    pub fn delivered(&mut self) -> Option<&mut Attempt> {
-        let plane = self.served_by?;
-        self.attempts.iter_mut().flatten().rfind(|it| it.plane == plane)
-    }
-
-    fn answers(&self, plane: usize) -> impl Iterator<Item = Answer> {
-        self.attempts.iter().flatten().filter(move |it| it.plane == plane).map(|it| it.answer)
-    }
-
-    fn fails_anywhere(&self) -> bool {
-        self.attempts.iter().flatten().any(|it| it.answer.failure().is_some())
-    }
-
-    /// Returns how the request failed for its user.
-    fn failure(&self) -> Option<FailureKind> {
-        let answer = match self.served_by {
-            _ if self.is_dropped => return Some(FailureKind::NoResponse),
-            Some(plane) => self.answers(plane).last(),
-            None => self.attempts.iter().flatten().last().map(|it| it.answer),
-        };
-        answer.and_then(Answer::failure)
-    }
-}
-
-/// Returns a plane's position in the order of the planes' names, on which all gateways agree.
-pub fn plane_index(entry: &RouteEntry, plane: &PlaneName) -> usize {
-    usize::from(entry.upstream.keys().next() != Some(plane))
+enum Weight {
+    Evidence,
+    /// Only one or two clients are known to have such failures.
+    OfFewClients,
+    /// The plane has turned the client away on purpose, or the client is one of the worst two.
+    Nothing,
 }
 
 /// The settings under which experiments run. Any change restarts them, so that the errors of a
@@ -154,11 +48,19 @@ pub struct Record {
     traffic: Traffic,
     terms: Option<Terms>,
     experiments: [Option<Box<Experiment>>; 2],
+    /// Whether each experiment was running at its last request.
+    was_sampling: [bool; 2],
     seed: u64,
     totals: UserTotals,
     first_request: Option<Moment>,
-    usual: Usual,
+    routes: Routes,
+    writes: [Fading; 2],
     worst: Box<WorstClient>,
+    limiter: Box<Limiter>,
+    /// The clients whose requests have failed, even with retries.
+    failing: RecentClients<60>,
+    /// The clients that have failed on routes that have never worked.
+    on_new_paths: RecentClients<90>,
     served: Fingerprints,
     checks: Option<(usize, VecDeque<PageCheck>)>,
     /// A gateway that stopped reporting after its checks would count as silent.
@@ -175,11 +77,16 @@ impl Record {
             traffic: Traffic { epoch: entry.epoch, planes: BTreeMap::new() },
             terms: None,
             experiments: [None, None],
+            was_sampling: [false; 2],
             seed,
             totals: UserTotals::default(),
             first_request: None,
-            usual: Usual::default(),
+            routes: Routes::default(),
+            writes: Default::default(),
             worst: Box::default(),
+            limiter: Box::default(),
+            failing: RecentClients::default(),
+            on_new_paths: RecentClients::default(),
             served: Fingerprints::default(),
             checks: None,
             has_checked: false,
@@ -198,12 +105,13 @@ impl Record {
         self.planes = [names.next(), names.next()];
         let active = plane_index(entry, &entry.plane);
         let has_users = [0, 1].map(|plane| plane == active || entry.share > 0);
-        for plane in [0, 1].into_iter().filter(|it| has_users[*it] != self.has_users[*it]) {
-            self.usual.begin_again(plane);
+        for plane in [0, 1].into_iter().filter(|it| has_users[*it] && !self.has_users[*it]) {
+            self.routes.begin_again(plane);
+            self.writes[plane] = Fading::default();
         }
         self.has_users = has_users;
         let is_split = entry.share > 0 && !entry.counts();
-        self.usual.set_homes([0, 1].map(|plane| plane == active || is_split));
+        self.routes.homes = [0, 1].map(|plane| plane == active || is_split);
         self.relieved = entry.relief.then_some(active);
         let drill = entry.fault.as_ref().filter(|it| it.delay_ms.is_none()).map(|it| it.drill);
         let terms = entry.max_errors.map(|max_errors| Terms { epoch, drill, max_errors });
@@ -230,66 +138,140 @@ impl Record {
         self.experiment(now, plane).map(|it| it.plan(now)).unwrap_or_default()
     }
 
-    /// Judges and counts a request. `name` is called at most once, and only if the request failed.
+    /// Records a response with status 429 or 503. Returns whether a rate limiter has sent it, so that
+    /// the request must not be retried.
+    pub fn is_rate_limited(&mut self, now: Moment, client: u64, status: u16) -> bool {
+        self.limiter.holds_back(now, client, status)
+    }
+
+    /// Returns whether the other plane should get a copy of a safe request that `plane` has redirected
+    /// or refused.
+    pub fn wants_copy(&mut self, now: Moment, route: u32, plane: usize, status: u16) -> bool {
+        // The other plane's limiter has not seen the client yet.
+        let class = Answer::of_status(status, &[]).class().filter(|_| status != 429);
+        class.is_some_and(|class| self.routes.wants_copy(now, route, plane, class))
+    }
+
+    /// Records the result of such a copy.
+    pub fn add_copy(&mut self, now: Moment, route: u32, plane: usize, result: CopyResult) {
+        self.routes.add_copy(now, route, plane, result);
+    }
+
+    /// Judges and counts a request. `name` is called at most once, and only if the request may have
+    /// failed.
     pub fn add(&mut self, now: Moment, mut request: Request, name: impl FnOnce() -> RouteName) {
-        if request.attempts[0].is_none() && !request.is_dropped {
+        self.judge_patience(&mut request);
+        if request.attempts().next().is_none() && request.dropped.is_none() {
             return;
         }
-        self.mark_unusual(now, &mut request);
-        let is_evidence = self.is_evidence(now, &request);
+        let is_doubtful = self.judge_statuses(now, &mut request);
+        let weight = self.weigh(now, &request);
+        let is_evidence = weight == Weight::Evidence;
+        if is_doubtful || (weight != Weight::Nothing && request.failures().next().is_some()) {
+            self.routes.of(&request).name = Some(Box::new(name()));
+        }
         if request.epoch == self.traffic.epoch {
             self.add_traffic(&request, is_evidence);
-            if is_evidence
-                && !request.is_connection
-                && let Some(experiment) = self.experiment(now, request.plane)
-            {
-                experiment.record(now, &in_experiment(&request));
+            if is_evidence && !request.is_connection {
+                self.add_to_experiment(now, &request);
             }
         }
         if !request.is_injected {
-            self.add_totals(now, &request, is_evidence, name);
+            self.add_totals(now, &request, weight);
         } else if is_evidence {
             // The drill needs a second point of view on these pages too.
-            self.usual.name_failure(request.route, name);
+            self.routes.of(&request).note_injected();
         }
     }
 
-    /// Turns the answers that differ clearly from the route's usual ones into failures.
-    fn mark_unusual(&mut self, now: Moment, request: &mut Request) {
-        let Request { route, url, fingerprint, .. } = *request;
+    /// Removes the attempts that a client has left, unless it had waited longer than the route takes.
+    fn judge_patience(&mut self, request: &mut Request) {
+        if request.attempts().any(|it| it.answer == Answer::GaveUp) {
+            let route = self.routes.of(request);
+            for attempt in &mut request.attempts {
+                attempt.take_if(|it| {
+                    it.answer == Answer::GaveUp
+                        && (!route.has_worked || it.wait <= route.longest_wait)
+                });
+            }
+        }
+    }
+
+    /// Turns the redirects and 4xx statuses that are faults into failures. Returns whether one may yet
+    /// turn out to be.
+    fn judge_statuses(&mut self, now: Moment, request: &mut Request) -> bool {
+        let (seen, mut is_doubtful) = (*request, false);
         for attempt in request.attempts.iter_mut().flatten() {
-            if attempt.answer.failure().is_some() {
-                continue;
+            match self.routes.judge(now, &seen, attempt) {
+                Verdict::Failed { earlier } if !mutants::active(Mutant::M146AnyStatusServes) => {
+                    attempt.answer = Answer::Failed(FailureKind::Unusual);
+                    self.totals.users.failed += u64::from(earlier);
+                }
+                Verdict::Served | Verdict::Failed { .. } => {}
+                Verdict::Doubtful => is_doubtful = true,
             }
-            let is_success = attempt.answer == Answer::Success;
-            if is_success && attempt.plane == request.plane {
-                self.served.insert(url);
-                self.served.insert(fingerprint);
-            }
-            let url_has_worked = is_success || self.served.contains(url);
-            let response = Response { route, plane: attempt.plane, is_success, url_has_worked };
-            let Judgement { is_unusual, earlier } = self.usual.judge(now, response);
-            if is_unusual && !mutants::active(Mutant::M146AnyStatusServes) {
-                attempt.answer = Answer::Failed(FailureKind::Unusual);
-            }
-            self.totals.users.failed += u64::from(earlier);
         }
+        is_doubtful
     }
 
-    fn is_evidence(&mut self, now: Moment, request: &Request) -> bool {
-        if !request.fails_anywhere() && !request.is_dropped {
-            return self.worst.admits_served(request.client);
+    fn weigh(&mut self, now: Moment, request: &Request) -> Weight {
+        if request.attempts().any(|it| it.answer == Answer::Limited) {
+            return Weight::Nothing;
         }
-        if request.is_connection && !self.usual.works(request.route) {
-            return false;
+        if request.failures().next().is_none() {
+            if request.answers(request.plane).any(|it| it != Answer::Refusal) {
+                self.limiter.served.insert(now, request.client);
+                if request.is_from_proxy {
+                    self.served.insert(request.fingerprint);
+                }
+            }
+            return if self.worst.admits_served(request) {
+                Weight::Evidence
+            } else {
+                Weight::Nothing
+            };
         }
-        let has_worked = self.served.contains(request.fingerprint)
-            || self.usual.works_only_elsewhere(request.route, request.plane);
-        self.worst.admits_failed(now, request.client, has_worked)
+        let route = self.routes.of(request);
+        let is_repeated = !route.failed_clients.insert(request.client);
+        let mut is_of_few = false;
+        if !route.has_worked {
+            let serves_others = !self.limiter.served.at(now).is_empty();
+            // Web servers are told to close the connections of scanners.
+            let is_closed = request.failures().all(|it| it == FailureKind::NoResponse);
+            if request.is_connection || (serves_others && is_closed) {
+                return Weight::Nothing;
+            }
+            self.on_new_paths.insert(now, request.client);
+            is_of_few = serves_others && self.on_new_paths.at(now).len() < limits::NEW_PATH_CLIENTS;
+        }
+        let has_worked =
+            self.served.contains(request.fingerprint) || route.is_new_on(request.plane);
+        if !is_of_few && self.worst.admits_failed(now, request, has_worked) {
+            return Weight::Evidence;
+        }
+        // A rare path has so few failures that many have been left out by now.
+        if !is_repeated && !request.is_injected {
+            route.watch(now, true);
+        }
+        Weight::OfFewClients
+    }
+
+    fn add_to_experiment(&mut self, now: Moment, request: &Request) {
+        let is_alone = !self.has_users[1 - request.plane];
+        let Some(experiment) = self.experiment(now, request.plane) else { return };
+        experiment.record(now, &request.in_experiment());
+        let is_running = experiment.is_running();
+        // A trial is compared with the outage that caused it, and not with the time before that.
+        if !std::mem::replace(&mut self.was_sampling[request.plane], is_running)
+            && is_running
+            && is_alone
+        {
+            self.writes[request.plane] = Fading::default();
+        }
     }
 
     fn add_traffic(&mut self, request: &Request, is_evidence: bool) {
-        for attempt in request.attempts.iter().flatten() {
+        for attempt in request.attempts() {
             let has_failed = attempt.answer.failure().is_some();
             // A client whose requests fail only on the plane that is being left would make the
             // other plane look better.
@@ -307,39 +289,45 @@ impl Record {
         }
     }
 
-    fn add_totals(
-        &mut self,
-        now: Moment,
-        request: &Request,
-        is_evidence: bool,
-        name: impl FnOnce() -> RouteName,
-    ) {
+    fn add_totals(&mut self, now: Moment, request: &Request, weight: Weight) {
         self.first_request.get_or_insert(now);
         let for_user = request.failure();
         let on_plane = request.answers(request.plane).next();
         let failure = on_plane.and_then(Answer::failure).or(for_user);
+        let (has_failed, is_unsaved) = (failure.is_some(), for_user.is_some());
+        let is_saved = u64::from(has_failed && !is_unsaved);
         let totals = &mut self.totals;
-        totals.users.count(for_user.is_some());
-        if let Some(first) = request.attempts[0].filter(|_| !request.is_connection) {
+        totals.users.count(is_unsaved);
+        if let Some(first) = request.attempts().next().filter(|_| !request.is_connection) {
             let waited_us = u64::try_from(first.wait.as_micros()).unwrap_or(u64::MAX);
             totals.waited_us = totals.waited_us.saturating_add(waited_us);
         }
-        totals.saved += u64::from(failure.is_some() && for_user.is_none());
+        totals.saved += is_saved;
+        totals.of_few_clients += u64::from(is_unsaved && weight == Weight::OfFewClients);
+        if is_unsaved && weight != Weight::Nothing {
+            self.failing.insert(now, request.client);
+        }
         // A sample that the other plane has served says nothing about the user's own.
-        if !is_evidence || (on_plane.is_none() && failure.is_none()) {
+        if weight != Weight::Evidence || (on_plane.is_none() && !has_failed) {
             return;
         }
-        let has_failed = failure.is_some();
         totals.plane.count(has_failed);
-        totals.unsaved += u64::from(for_user.is_some());
+        totals.unsaved += u64::from(is_unsaved);
         if request.is_write {
             totals.writes.count(has_failed);
+            totals.writes_saved += is_saved;
+            self.writes[request.plane].count(now, is_unsaved);
         }
-        if self.usual.watch(now, request.route, has_failed, name) {
+        let route = self.routes.of(request);
+        route.outcomes[request.plane].count(now, is_unsaved);
+        if route.watch(now, has_failed) {
             totals.paths.count(has_failed);
+            totals.paths_saved += is_saved;
         }
+        let is_page = |it: &Attempt| it.answer == Answer::Maintenance && it.status == Some(503);
+        totals.maintenance += u64::from(request.attempts().any(is_page));
         if let Some(kind) = failure {
-            totals.kinds[kind as usize] += 1;
+            totals.count_kind(kind);
         }
     }
 
@@ -387,13 +375,19 @@ impl Record {
         let failing_pages = self.sampled_plane().map(|plane| PagesToCheck {
             plane: plane.clone(),
             epoch: self.traffic.epoch,
-            pages: self.usual.failing_pages(),
+            pages: self.routes.failing_pages(),
         });
         (self.first_request.is_some() || self.has_checked).then(|| ServedReport {
             totals: self.totals,
             counted_ms: self.first_request.map_or(0, |at| whole_ms(now.since(at))),
             spread: self.worst.spread(),
-            broken_routes: self.usual.broken_routes(now),
+            broken_routes: self.routes.broken(now),
+            changed: self.routes.changed(now),
+            failing_clients: self.failing.at(now),
+            outcomes: Outcomes {
+                writes: self.writes.map(|it| it.latest),
+                paths: self.routes.outcomes(self.has_users),
+            },
             failing_pages: failing_pages.filter(|it| !it.pages.is_empty()),
             checked,
         })
@@ -415,19 +409,11 @@ impl Record {
 
     /// Returns the usual answers of up to `most` routes, for other gateways.
     pub fn usual_routes(&self, now: Moment, most: usize) -> Vec<UsualRoute> {
-        self.usual.shared(now, most)
+        self.routes.shared(now, most)
     }
 
     /// Takes over the usual answers that other gateways have learned more recently.
     pub fn adopt(&mut self, now: Moment, routes: &[UsualRoute]) {
-        self.usual.adopt(now, routes);
+        self.routes.adopt(now, routes);
     }
-}
-
-fn in_experiment(request: &Request) -> experiment::Request {
-    let mut here = request.answers(request.plane).map(Answer::outcome);
-    let there = request.answers(1 - request.plane).next().map(Answer::outcome);
-    let (first, control) = (here.next(), here.next());
-    let is_diverted = request.plan.arm == Some(Arm::There);
-    experiment::Request { plan: request.plan, here: first.filter(|_| !is_diverted), control, there }
 }

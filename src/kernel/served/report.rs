@@ -4,7 +4,9 @@
 use biplane_model::{Epoch, PlaneName, ServiceName};
 use serde::{Deserialize, Serialize};
 
+use super::clients::Clients;
 use super::totals::UserTotals;
+use super::worse::Outcomes;
 use crate::experiment::Results;
 
 /// A page that users fail to get, without their query, cookies and other headers.
@@ -44,6 +46,16 @@ pub struct PageResults {
     pub results: Results,
 }
 
+/// A path that a plane has begun to redirect or refuse, where no copy can tell whether that is a fault.
+#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+#[cfg_attr(feature = "schemas", derive(schemars::JsonSchema))]
+pub struct ChangedPath {
+    /// Such as `POST /checkout`.
+    pub name: String,
+    /// The status that it gets now.
+    pub status: u16,
+}
+
 /// One gateway's record of a group's users.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[cfg_attr(feature = "schemas", derive(schemars::JsonSchema))]
@@ -58,6 +70,15 @@ pub struct ServedReport {
     /// The routes that fail most of their requests, while others work.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub broken_routes: Vec<String>,
+    /// The paths whose answers have changed for several clients.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub changed: Vec<ChangedPath>,
+    /// The clients whose requests have failed in the last minute or two, even with retries.
+    #[serde(skip_serializing_if = "Clients::is_empty")]
+    pub failing_clients: Clients,
+    /// The counts by which the planes are compared.
+    #[serde(skip_serializing_if = "Outcomes::is_empty")]
+    pub outcomes: Outcomes,
     /// While more than `max_errors` fail, pages with which another gateway could confirm that.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub failing_pages: Option<PagesToCheck>,

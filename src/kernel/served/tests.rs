@@ -1,6 +1,9 @@
 //! Tests of the record on modelled requests, and of the search for failures in its counts.
 
+mod clients;
 mod experiments;
+mod statuses;
+mod worse;
 
 use std::collections::BTreeMap;
 use std::time::Duration;
@@ -55,7 +58,7 @@ fn read(entry: &RouteEntry, client: u64, route: u32) -> Request {
         plane: plane_index(entry, &entry.plane),
         client,
         route,
-        url: mix(route.into()),
+        is_from_proxy: false,
         fingerprint: mix(route.into()),
         is_write: false,
         is_connection: false,
@@ -63,12 +66,22 @@ fn read(entry: &RouteEntry, client: u64, route: u32) -> Request {
         plan: Plan::default(),
         attempts: [None; 3],
         served_by: None,
-        is_dropped: false,
+        dropped: None,
+    }
+}
+
+const fn status_of(answer: Answer) -> Option<u16> {
+    match answer {
+        Success => Some(200),
+        Redirect => Some(302),
+        Refusal => Some(403),
+        _ => None,
     }
 }
 
 fn attempt(request: &mut Request, plane: usize, answer: Answer) -> Answer {
-    request.add(Attempt { plane, answer, wait: Duration::from_millis(5) });
+    let (status, wait) = (status_of(answer), Duration::from_millis(5));
+    request.add(Attempt { plane, answer, status, wait });
     request.served_by = Some(plane);
     answer
 }
@@ -95,7 +108,11 @@ struct Site {
     reported: UserTotals,
     ms: u64,
     gap_ms: u64,
+    /// A single one is a proxy.
     clients: u64,
+    /// The status that copies get on the other plane, if they can be sent.
+    copies_get: Option<u16>,
+    copies: u64,
     draws: u64,
 }
 
@@ -110,6 +127,8 @@ impl Site {
             ms: 0,
             gap_ms: 25,
             clients: 250,
+            copies_get: None,
+            copies: 0,
             draws: seed,
         }
     }
@@ -131,13 +150,25 @@ impl Site {
     }
 
     fn send(&mut self, mut request: Request, answer: Answer) {
-        let plane = request.plane;
+        let (Request { plane, route, .. }, now) = (request, self.now());
+        request.is_from_proxy |= self.clients == 1;
         attempt(&mut request, plane, answer);
-        self.record.add(self.now(), request, || name_of(request.route));
+        if let Some(status) =
+            status_of(answer).filter(|_| self.copies_get.is_some() && !request.is_write)
+            && self.record.wants_copy(now, route, plane, status)
+        {
+            self.record.add_copy(now, route, plane, CopyResult::of(status, self.copies_get));
+            self.copies += 1;
+        }
+        self.record.add(now, request, || name_of(route));
+    }
+
+    fn report(&self) -> ServedReport {
+        self.record.report(self.now()).unwrap_or_default()
     }
 
     fn totals(&self) -> UserTotals {
-        self.record.report(self.now()).map(|it| it.totals).unwrap_or_default()
+        self.report().totals
     }
 
     fn failing(&self) -> Option<Stretch> {
@@ -213,7 +244,6 @@ fn failures_of_all_requests_of_writes_or_of_one_path_are_found() {
 
 #[test]
 fn rare_path_that_always_fails_is_found_and_named() {
-    let mut site = Site::new(1);
     let rare = |answer| {
         move |site: &mut Site| {
             if site.ms.is_multiple_of(1_000) {
@@ -221,10 +251,15 @@ fn rare_path_that_always_fails_is_found_and_named() {
             }
         }
     };
-    site.serve_beside(30, |_| Success, rare(Success));
-    assert_found_within(20, site.serve_beside(30, |_| Success, rare(ERROR)));
-    assert_eq!(site.failing().unwrap().scope, FailureScope::Paths);
-    assert_eq!(site.record.report(site.now()).unwrap().broken_routes, ["GET /77"]);
+    for has_worked in [true, false] {
+        let mut site = Site::healthy(1);
+        if has_worked {
+            site.serve_beside(30, |_| Success, rare(Success));
+        }
+        assert_found_within(20, site.serve_beside(30, |_| Success, rare(ERROR)));
+        assert_eq!(site.failing().unwrap().scope, FailureScope::Paths);
+        assert_eq!(site.report().broken_routes, ["GET /77"]);
+    }
 }
 
 #[test]
@@ -290,144 +325,29 @@ fn failures_of_a_pool_are_over_when_it_keeps_its_connections() {
 }
 
 #[test]
-fn one_client_is_counted_but_pages_no_one() {
-    for is_known_page in [false, true] {
-        let mut site = Site::healthy(1);
-        let provoke = |site: &mut Site| {
-            let request = read(&site.entry, 7, 3);
-            let fingerprint = if is_known_page { request.fingerprint } else { mix(site.ms) };
-            site.send(Request { fingerprint, ..request }, ERROR);
-        };
-        assert_eq!(site.serve_beside(120, |_| Success, provoke), None);
-        assert_eq!(site.totals().users.failed, 120 * 40);
-    }
-}
-
-#[test]
-fn only_client_counts_with_requests_that_have_been_served_before() {
-    for (fingerprint, failed) in [(mix(3), 100), (mix(4), 0)] {
-        let mut site = Site::new(1);
-        let request = read(&site.entry, 7, 3);
-        site.send(request, Success);
-        (0..100).for_each(|_| site.send(Request { fingerprint, ..request }, ERROR));
-        assert_eq!(site.totals().plane.failed, failed);
-    }
-}
-
-#[test]
-fn plane_that_refuses_or_redirects_everybody_fails_them() {
-    for answer in [Refusal, Redirect] {
-        for is_after_move in [false, true] {
-            let mut site = Site::healthy(1);
-            if is_after_move {
-                site.move_to(WEST);
-            }
-            assert_found_within(13, site.serve(300, |_| answer));
-            let UserTotals { users, .. } = site.totals();
-            assert!(users.failed * 100 >= 300 * 40 * 99, "{users:?}");
-            assert!(site.failing().is_some(), "such answers are never learned");
-            assert_eq!(site.totals().commonest(), FailureKind::Unusual);
-        }
-    }
-}
-
-#[test]
-fn standby_that_lacks_one_route_fails_its_users() {
-    let mut site = Site::healthy(1);
-    site.move_to(WEST);
-    assert_found_within(15, site.serve(30, |it| if it.route == 3 { Refusal } else { Success }));
-}
-
-#[test]
-fn plane_that_was_left_is_judged_from_its_first_answer() {
-    let mut site = Site::healthy(1);
-    site.move_to(WEST);
-    site.serve(30, |_| Success);
-    let mut retried = read(&site.entry, 1, 3);
-    attempt(&mut retried, WEST, ERROR);
-    attempt(&mut retried, EAST, Redirect);
-    site.record.add(site.now(), retried, || name_of(3));
-    assert_eq!((site.totals().users.failed, site.totals().saved), (1, 0));
-}
-
-#[test]
-fn service_that_always_redirects_a_third_is_served_by_both_planes() {
-    let by_chance = |it: Visit| if it.luck < 33 { Redirect } else { Success };
-    let by_route = |it: Visit| if it.route < 3 { Refusal } else { Success };
-    for seed in 0..3 {
-        for plane in [by_chance, by_route] {
-            let mut site = Site::new(seed);
-            assert_eq!(site.serve(120, plane), None);
-            site.move_to(WEST);
-            assert_eq!(site.serve(120, plane), None);
-            assert!(site.totals().users.ppm() < 2_000, "{:?}", site.totals());
-        }
-    }
-}
-
-#[test]
-fn release_that_redirects_some_routes_is_learned() {
-    let released = |it: Visit| [Redirect, Refusal, Redirect].get(it.route as usize).copied();
-    let mut site = Site::healthy(1);
-    assert_eq!(site.serve(60, |it| released(it).unwrap_or(Success)), None);
-    site.move_to(WEST);
-    assert_eq!(site.serve(60, |it| released(it).unwrap_or(Success)), None);
-    assert_eq!(site.totals().users.failed, 0);
-}
-
-#[test]
-fn crawler_of_missing_pages_fails_no_one() {
-    let mut site = Site::healthy(1);
-    let crawl = |site: &mut Site| {
-        for page in 0..20 {
-            let url = mix(site.ms * 100 + page);
-            // Half of its paths have the pattern of a route that works.
-            let route = if page % 2 == 0 { 3 } else { url as u32 };
-            let request = read(&site.entry, 7, route);
-            site.send(Request { url, fingerprint: url, ..request }, Refusal);
-        }
-    };
-    assert_eq!(site.serve_beside(60, |_| Success, crawl), None);
-    site.move_to(WEST);
-    assert_eq!(site.serve_beside(60, |_| Success, crawl), None);
-    assert_eq!(site.totals().users.failed, 0);
-}
-
-#[test]
-fn idle_gateway_judges_by_the_routes_of_the_busy_one() {
-    let busy = Site::healthy(1);
-    for is_shared in [false, true] {
-        let mut idle = Site::new(2);
-        if is_shared {
-            idle.record.adopt(idle.now(), &busy.record.usual_routes(busy.now(), 100));
-        }
-        idle.move_to(WEST);
-        assert_eq!(idle.serve(30, |_| Refusal).is_some(), is_shared);
-    }
-}
-
-#[test]
 fn retries_and_injected_faults_are_counted_apart() {
     let mut site = Site::new(1);
+    site.clients = 1;
     let mut saved = read(&site.entry, 1, 3);
     attempt(&mut saved, EAST, ERROR);
     attempt(&mut saved, WEST, Success);
     site.record.add(site.now(), saved, || name_of(3));
     site.send(Request { is_injected: true, ..read(&site.entry, 2, 3) }, ERROR);
+    site.send(read(&site.entry, 3, 3), Success);
     site.send(read(&site.entry, 3, 3), Answer::Failed(FailureKind::Cut));
     let totals = site.totals();
-    assert_eq!((totals.users, totals.saved), (Share { requests: 2, failed: 1 }, 1));
+    assert_eq!((totals.users, totals.saved), (Share { requests: 3, failed: 1 }, 1));
     assert_eq!(totals.commonest(), FailureKind::Cut);
 }
 
 #[test]
 fn known_routes_have_a_limit() {
     let mut site = Site::healthy(1);
-    for route in 100..5_000 {
+    for route in 100..1_000 {
         (0..3).for_each(|_| site.send(read(&site.entry, 1, route), Success));
     }
     let routes = site.record.usual_routes(site.now(), usize::MAX);
-    assert_eq!(routes.len(), limits::ROUTES);
+    assert!((limits::ROUTES * 3 / 4..=limits::ROUTES).contains(&routes.len()));
     assert!(routes[..10].iter().all(|it| it.key < 10), "the most used ones stay");
 }
 

@@ -68,8 +68,10 @@ named! {
         Timeout = "timeout",
         /// The response broke off.
         Cut = "cut",
-        /// A redirect or a 4xx status on a route that usually gets a success.
+        /// A redirect or a 4xx status where the other plane does better, or for everybody.
         Unusual = "unusual",
+        /// A gateway refused it, because the plane was at its limit `in_flight`.
+        Limit = "limit",
     }
 }
 
@@ -90,7 +92,7 @@ named! {
 /// Counts of a group's requests, without probes, copies and the errors of drills.
 ///
 /// `users` and `saved` have every request. The other fields are evidence against the plane that a
-/// user is sent to, so they leave out the client with the most failures, and count a request as
+/// user is sent to, so they leave out the two clients with the most failures, and count a request as
 /// failed even if a retry has saved it.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[cfg_attr(feature = "schemas", derive(schemars::JsonSchema))]
@@ -109,7 +111,22 @@ pub struct UserTotals {
     /// The part of `plane` on routes that have recently failed most of their requests.
     pub paths: Share,
     /// The failures of `plane`: server errors, no response, timeouts, cut and unusual responses.
-    pub kinds: [u64; FailureKind::ALL.len()],
+    pub kinds: [u64; 5],
+    /// Its further failures, at the limit `in_flight`.
+    #[serde(skip_serializing_if = "is_zero")]
+    pub shed: u64,
+    /// How many of the failures of `writes` a retry saved.
+    #[serde(skip_serializing_if = "is_zero")]
+    pub writes_saved: u64,
+    /// How many of the failures of `paths` a retry saved.
+    #[serde(skip_serializing_if = "is_zero")]
+    pub paths_saved: u64,
+    /// How many of the failures of `plane` were a 503 that is not in `retry_statuses`.
+    #[serde(skip_serializing_if = "is_zero")]
+    pub maintenance: u64,
+    /// The failures of `users` that are left out of `plane`, because too few clients have them.
+    #[serde(skip_serializing_if = "is_zero")]
+    pub of_few_clients: u64,
     /// The time that planes took to begin their HTTP responses, summed, in microseconds.
     #[serde(skip_serializing_if = "is_zero")]
     pub waited_us: u64,
@@ -144,7 +161,7 @@ impl UserTotals {
         }
     }
 
-    /// Returns the failures that users saw, without those of the worst client.
+    /// Returns the failures that users saw, without those of the worst clients.
     pub const fn harm(&self) -> Share {
         Share { requests: self.plane.requests, failed: self.unsaved }
     }
@@ -153,10 +170,22 @@ impl UserTotals {
         self.plane.zip(self.writes, u64::saturating_sub)
     }
 
+    /// Returns the counts in which a request that a retry has saved has not failed.
+    pub(super) const fn after_retries(mut self) -> Self {
+        self.plane = self.harm();
+        self.writes.failed = self.writes.failed.saturating_sub(self.writes_saved);
+        self.paths.failed = self.paths.failed.saturating_sub(self.paths_saved);
+        self
+    }
+
+    pub(super) fn count_kind(&mut self, kind: FailureKind) {
+        *self.kinds.get_mut(kind as usize).unwrap_or(&mut self.shed) += 1;
+    }
+
     /// Returns the most frequent kind of failure.
     pub fn commonest(&self) -> FailureKind {
-        let kinds = FailureKind::ALL.into_iter().rev();
-        kinds.max_by_key(|kind| self.kinds[*kind as usize]).unwrap_or(FailureKind::ServerError)
+        let count = |kind: &FailureKind| *self.kinds.get(*kind as usize).unwrap_or(&self.shed);
+        FailureKind::ALL.into_iter().rev().max_by_key(count).unwrap_or(FailureKind::ServerError)
     }
 
     fn zip(&self, other: &Self, join: fn(u64, u64) -> u64) -> Self {
@@ -168,6 +197,11 @@ impl UserTotals {
             writes: self.writes.zip(other.writes, join),
             paths: self.paths.zip(other.paths, join),
             kinds: std::array::from_fn(|kind| join(self.kinds[kind], other.kinds[kind])),
+            shed: join(self.shed, other.shed),
+            writes_saved: join(self.writes_saved, other.writes_saved),
+            paths_saved: join(self.paths_saved, other.paths_saved),
+            maintenance: join(self.maintenance, other.maintenance),
+            of_few_clients: join(self.of_few_clients, other.of_few_clients),
             waited_us: join(self.waited_us, other.waited_us),
         }
     }

@@ -16,7 +16,9 @@ pub use record::{
 };
 pub use relief::{Relief, judge_relief, relief_steps};
 pub use table::{Event, State, TABLE, picture};
-pub(crate) use trial::{TRIAL_REQUESTS, TRIAL_STEPS, TrialTerms, allows_steps, judge_trial};
+pub(crate) use trial::{
+    REPEATED_TRIAL_STEP, TRIAL_REQUESTS, TRIAL_STEPS, TrialTerms, allows_steps, judge_trial,
+};
 pub use windows::Windows;
 
 pub use crate::served::{BUCKETS, Tally, Traffic, Waits, WorstClient};
@@ -69,6 +71,12 @@ pub mod limits {
     pub const TRIAL_BAKE: Duration = Duration::from_secs(4);
     /// Longest extension of such a step while it has too few requests.
     pub const TRIAL_WAIT: Duration = Duration::from_secs(60);
+    /// The same for the small first step of a trial that is repeated.
+    pub const REPEATED_TRIAL_WAIT: Duration = Duration::from_secs(30);
+    /// The pause after a trial that has failed. It doubles with each further one.
+    pub const TRIAL_PAUSE: Duration = Duration::from_secs(60);
+    /// The longest such pause.
+    pub const TRIAL_PAUSE_MAX: Duration = Duration::from_secs(16 * 60);
     /// Shortest time between two shifts away from a slow plane, or between their approval requests.
     pub const RELIEF_PAUSE: Duration = Duration::from_secs(15 * 60);
 }

@@ -9,6 +9,8 @@ use crate::served::Share;
 
 /// The percentages of users on the target.
 pub(crate) const TRIAL_STEPS: [u8; 3] = [25, 50, 90];
+/// The step before those, on a target that has failed a trial.
+pub(crate) const REPEATED_TRIAL_STEP: u8 = 5;
 /// A step needs enough requests for this many failures at the earlier rate.
 const EXPECTED_FAILURES: u64 = 8;
 /// Fewest requests on the target in a step.
@@ -56,6 +58,12 @@ pub(crate) fn judge_trial(
         return None;
     }
     let wanted = wanted(before);
+    // This step only looks for harm. The larger ones show whether the target is better.
+    if shift.share() == REPEATED_TRIAL_STEP {
+        let has_waited = now >= until + limits::REPEATED_TRIAL_WAIT;
+        return (target.requests >= wanted || has_waited)
+            .then(|| (StepComparisonResult::Fit, Reason::default()));
+    }
     let judges_source = terms.needs_failing_source && shift.higher().is_some();
     if target.requests < wanted || (judges_source && source.requests < wanted) {
         let why = reasons::relief_too_few(&source.requests, &target.requests, &wanted);

@@ -35,11 +35,12 @@ const KEYS: [&str; 10] = [
 ];
 
 /// Reads the settings of an `http` listener, without its upstreams. Returns `None` for a `tcp`
-/// listener.
+/// listener. Its rules with `judge = false` are also added to `unjudged`.
 pub(super) fn read_http(
     file: &Path,
     listen: &Section<'_>,
     upstreams: &Upstreams<'_>,
+    unjudged: &mut Vec<Rule>,
 ) -> Option<HttpMode> {
     if !listen.choice("mode", &[("tcp", false), ("http", true)]) {
         for key in KEYS.into_iter().chain(headers::KEYS).filter(|key| listen.has(key)) {
@@ -71,7 +72,7 @@ pub(super) fn read_http(
         );
     }
     Some(HttpMode {
-        rules: read_rules(listen, upstreams),
+        rules: read_rules(listen, upstreams, unjudged),
         certificates: certificates.iter().filter_map(certificate).collect(),
         idle_timeout: listen.time("idle_timeout", &limits::IDLE_TIMEOUT),
         upstreams: BTreeMap::new(),
@@ -84,7 +85,11 @@ pub(super) fn read_http(
     })
 }
 
-pub(super) fn read_options(listen: &Section<'_>, acme: &mut AcmeSettings) -> ListenerOptions {
+pub(super) fn read_options(
+    listen: &Section<'_>,
+    acme: &mut AcmeSettings,
+    unjudged: Vec<Rule>,
+) -> ListenerOptions {
     if listen.has("http2") && !listen.has("certificates") && !listen.has("acme") {
         let what =
             "has no effect: only a listener with TLS offers protocols to its clients".to_owned();
@@ -98,6 +103,7 @@ pub(super) fn read_options(listen: &Section<'_>, acme: &mut AcmeSettings) -> Lis
     ListenerOptions {
         http1_only: !listen.boolean("http2", true),
         acme_files: acme.read_names(listen),
+        unjudged,
     }
 }
 
@@ -145,7 +151,11 @@ fn tables<'a>(listen: &Section<'a>, key: &'static str, limit: &NumberLimit) -> V
     tables
 }
 
-fn read_rules(listen: &Section<'_>, upstreams: &Upstreams<'_>) -> Vec<Rule> {
+fn read_rules(
+    listen: &Section<'_>,
+    upstreams: &Upstreams<'_>,
+    unjudged: &mut Vec<Rule>,
+) -> Vec<Rule> {
     let mut rules = Vec::new();
     let mut lines = BTreeMap::new();
     for table in tables(listen, "rules", &limits::LISTEN_RULES) {
@@ -158,6 +168,7 @@ fn read_rules(listen: &Section<'_>, upstreams: &Upstreams<'_>) -> Vec<Rule> {
             priority: super::in_flight::read_priority(&table),
             ..upstreams::read_retries(&table, &inherited)
         };
+        let is_judged = table.boolean("judge", true);
         table.finish();
         if host.is_some() != table.has("host") || path.is_some() != table.has("path") {
             continue;
@@ -182,6 +193,7 @@ fn read_rules(listen: &Section<'_>, upstreams: &Upstreams<'_>) -> Vec<Rule> {
             let what = format!("has the same host and path as the rule in line {first}");
             table.fault(&table.place, "", what, "remove one of them");
         }
+        unjudged.extend((!is_judged).then(|| rule.clone()));
         rules.push(rule);
     }
     rules
@@ -247,6 +259,17 @@ mod tests {
         assert_eq!(files, ["etc/a.crt", "etc/a.key", "etc/planes.crt"]);
         assert_eq!(mode.upstreams["api"].retry_statuses, [502, 503]);
         assert_eq!(mode.upstreams["web"], UpstreamSettings::default());
+    }
+
+    #[test]
+    fn rule_with_judge_false_is_among_the_options() {
+        let text = "name = 'g'\ncontrollers = ['192.0.2.1:7400']\nca = 'ca'\ntoken = 't'\n\
+                    [[listen]]\naddress = '192.0.2.9:80'\nroute = 'web'\nmode = 'http'\n\
+                    rules = [{ path = '/a', route = 'web' }, { path = '/b', route = 'web', judge = false }]";
+        let file = super::super::parse_gateway_file(Path::new("gateway.toml"), text);
+        let options = file.expect("it is whole").options.into_values();
+        let paths = options.flat_map(|it| it.unjudged).map(|rule| rule.path.to_string());
+        assert_eq!(Vec::from_iter(paths), ["/b"]);
     }
 
     #[test]

@@ -42,8 +42,9 @@ pub(super) fn read_listen(
         let proxy_protocol = entry.parsed_or_none("proxy_protocol", PROXY_WORDS, proxy_protocol);
         let free_bind = entry.boolean("free_bind", false);
         let priority = read_priority(entry).unwrap_or_default();
-        let http = read_http(file, entry, &upstreams);
-        options.extend(address.zip(http.is_some().then(|| read_options(entry, acme))));
+        let mut unjudged = Vec::new();
+        let http = read_http(file, entry, &upstreams, &mut unjudged);
+        options.extend(address.zip(http.is_some().then(|| read_options(entry, acme, unjudged))));
         entry.finish();
         if let Some(address) = address {
             taken.take(entry, "address", &format!(" of {}", entry.path), address.into());

@@ -8,9 +8,9 @@ use std::time::Duration;
 use biplane_kernel::controller::{CopyCounts, GatewayReport, MirrorReport, View};
 use biplane_kernel::experiment::{Arm, Observation, Plan};
 use biplane_kernel::served::{
-    self, Answer, FailureKind, Record, Request, RouteName, ServedReport, Traffic, plane_index,
+    self, Answer, CopyResult, FailureKind, Record, Request, RouteName, ServedReport, Traffic,
+    plane_index,
 };
-use biplane_model::bits::mix;
 use biplane_model::{DrillId, GroupName, InjectedFault, Moment, PlaneName, RouteEntry, lot};
 
 use crate::rng::Rng;
@@ -37,6 +37,15 @@ impl Attempt {
             Self::Answered(wait) => Some(wait),
             Self::NotFound => Some(Duration::ZERO),
             Self::ServerError | Self::Refused => None,
+        }
+    }
+
+    const fn status(self) -> Option<u16> {
+        match self {
+            Self::Answered(_) => Some(200),
+            Self::NotFound => Some(404),
+            Self::ServerError => Some(500),
+            Self::Refused => None,
         }
     }
 
@@ -173,7 +182,7 @@ impl HttpRoute {
             plane: index(usual),
             client: lot(request.address, b""),
             route: request.route,
-            url: mix(request.route.into()),
+            is_from_proxy: request.is_from_proxy,
             fingerprint: request.fingerprint,
             is_write: !request.is_safe,
             is_connection: false,
@@ -181,7 +190,7 @@ impl HttpRoute {
             plan,
             attempts: [None; 3],
             served_by: None,
-            is_dropped: false,
+            dropped: None,
         };
         let mut attempt = |plane: usize| {
             let injected = fault.filter(|fault| {
@@ -197,7 +206,12 @@ impl HttpRoute {
             };
             seen.is_injected |= injected.is_some_and(|fault| fault.delay_ms.is_none());
             let (answer, wait) = (result.answer(), result.wait().unwrap_or_default());
-            seen.add(served::Attempt { plane: index(plane), answer, wait });
+            seen.add(served::Attempt {
+                plane: index(plane),
+                answer,
+                status: result.status(),
+                wait,
+            });
             seen.served_by = Some(index(plane));
             result
         };
@@ -213,6 +227,13 @@ impl HttpRoute {
         };
         if is_retried {
             attempt(1 - plane);
+        }
+        if (first, plane) == (Attempt::NotFound, usual)
+            && may_sample
+            && record.wants_copy(now, request.route, index(plane), 404)
+        {
+            let result = CopyResult::of(404, send(1 - plane, rng).status());
+            record.add_copy(now, request.route, index(plane), result);
         }
         record.add(now, seen, || RouteName { text: format!("/{}", request.route), page: None });
         if request.is_mirrored && may_sample && plane == usual && self.entry.share == 0 {

@@ -186,17 +186,22 @@ impl Premature {
     }
 }
 
-/// Finds a trial that follows a setback, although neither the planes nor the failures have changed.
+/// Finds a trial that follows a setback, within its pause. Before ruleset 14, it had to wait for a change.
 fn repeated_trial(Change { before, now, group, .. }: Change<'_>) -> Option<String> {
     let (last, setback) = before.standing_setback(group)?;
     let new = now.groups().get(group)?.trial.as_ref().filter(|it| it.began != last.began)?;
     let (was, is) = (last.plane_before, new.plane_before);
+    let is_early = if now.ruleset() >= biplane_kernel::ledger::ARBITER_SINCE {
+        new.began.at < setback.at.at + Duration::from_secs(60 << last.repeats.min(4))
+    } else {
+        2 * is.failed * was.requests < 3 * was.failed * is.requests
+    };
     let is_repeated = (&new.to, new.errors.is_some(), last.errors.is_some())
         == (&last.to, true, true)
         && !matches!(setback.kind, SetbackKind::Recovered | SetbackKind::Unmeasured)
-        && 2 * is.failed * was.requests < 3 * was.failed * is.requests
+        && is_early
         && now.index() == before.index() + 1;
-    is_repeated.then(|| format!("the trial of {} is repeated without a change", new.to))
+    is_repeated.then(|| format!("the trial of {} is repeated too early", new.to))
 }
 
 /// Returns whether a switchover is stuck before its target's start or its verification has timed out.

@@ -144,6 +144,8 @@ impl Shifts {
                 && let counted =
                     if tests_load || is_trial { all(to) } else { all(home).min(all(to)) }
                 && counted < shift.answers
+                // The small first step of a repeated trial proves nothing, and the usual ones follow.
+                && !(is_trial && before.share < 25)
             {
                 let id = shift.id;
                 let needed = shift.answers;

@@ -123,6 +123,12 @@ impl Subject<'_> {
             && !self.troubles.any(|it| matches!(it, Trouble::GatewayPath(..) | Trouble::WallClock))
     }
 
+    fn fails_writes_plainly(&self) -> bool {
+        let level = self.book.service.last().map(|it| it.of(self.active));
+        self.fails_users_plainly()
+            && level.is_some_and(|it| it.failing_writes >= ALL / 10 && it.failing < ALL)
+    }
+
     fn switchovers(&self) -> impl Iterator<Item = &Switchover> {
         switchovers_of(self.ledger, self.name)
     }

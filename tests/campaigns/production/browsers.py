@@ -38,6 +38,7 @@ class Client:
         self.resolver = dns.resolver.Resolver()
         self.resolver.cache, self.resolver.lifetime = dns.resolver.Cache(), PATIENCE
         self.connection = self.cookie = None
+        self.headers = {}
 
     def connect(self):
         *earlier, last = ((it.address, 443) for it in self.resolver.resolve(NAME))
@@ -52,7 +53,7 @@ class Client:
             self.connection = http.client.HTTPConnection(NAME)
             self.connection.sock = self.tls.wrap_socket(plain, server_hostname=NAME)
             self.connection.sock.setsockopt(socket.IPPROTO_TCP, socket.TCP_NODELAY, 1)
-        self.connection.request(method, path, body, {"Cookie": self.cookie} if self.cookie else {})
+        self.connection.request(method, path, body, self.headers | ({"Cookie": self.cookie} if self.cookie else {}))
         response = self.connection.getresponse()
         text = response.read().decode()
         if response.will_close:

@@ -14,6 +14,8 @@ from pyharness.steps import run
 
 USERS = 160
 RATE = 30
+# A long poll, which the server answers after three seconds.
+POLL = "/api/inbox"
 # The share of each kind of request, in percent. A star stands for a number.
 MIX = {"GET /pages/home": 25, "GET /api/products/*": 25, "GET /api/search": 12, "GET /api/offers": 3, "GET /api/orders": 15, "POST /api/orders": 20}
 
@@ -52,6 +54,7 @@ class Crowd:
             if random.random() < 1 / 3 or client.address != (self.proxy or address):
                 client.disconnect()
             client.address = self.proxy or address
+            client.headers = {"X-Forwarded-For": address} if self.proxy else {}
             [request] = random.choices(list(MIX), MIX.values())
             if "orders" in request and not client.cookie:
                 request = "POST /api/login"
@@ -63,6 +66,17 @@ class Crowd:
         while True:
             send(client, "GET", f"{random.choice(['/old', '/api/old', '/wp-admin'])}/{random.getrandbits(32):x}.php")
             time.sleep(1 / rate)
+
+    def keep_tab_open(self, address):
+        """Polls for ever. One time in three, the user goes to another page meanwhile."""
+        client = Client(self.tls, address)
+        while True:
+            if client.connection and client.connection.sock:
+                client.connection.sock.settimeout(random.choice([random.uniform(1, 2.5), 10, 10]))
+            status = send(client, "GET", POLL).status
+            if status is None:
+                send(client, "GET", "/api/search")
+            time.sleep(0 if status == 200 else 2)
 
     def between(self, start, end=float("inf")):
         return [it for it in list(self.requests) if start <= it.ended < end]

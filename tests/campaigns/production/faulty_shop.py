@@ -15,7 +15,7 @@ from http.server import BaseHTTPRequestHandler
 from pathlib import Path
 
 FAULTS = Path("/run/shop-faults.json")
-PAGES = ("/pages/", "/api/products/", "/api/search", "/api/offers")
+PAGES = ("/pages/", "/api/products/", "/api/search", "/api/offers", "/api/inbox")
 PAGE = b"." * 2000
 arrivals = collections.deque(maxlen=1000)
 
@@ -61,6 +61,8 @@ def parse_request(handler, parse=BaseHTTPRequestHandler.parse_request):
     arrivals.append(time.time())
     faults = json.loads(FAULTS.read_text())
     how = next((it["answer"] for it in faults if strikes(it, handler)), 200 if handler.path.startswith(PAGES) else None)
+    if how == 200 and handler.path == "/api/inbox":
+        time.sleep(3)
     if how:
         answer(handler, how)
     return not how

@@ -7,7 +7,7 @@ import time
 from dataclasses import dataclass
 from pathlib import Path
 
-from crowd import MIX, RATE, Crowd
+from crowd import MIX, POLL, RATE, Crowd
 from pyharness.clients import in_background
 from pyharness.sites import OTHER, PLANES
 from pyharness.steps import until
@@ -118,7 +118,7 @@ class Watch:
         # The alarm of a quick failover may be over before the next look.
         for event in deployment.get(f"/v1/events?since={self.last_event}")["events"]:
             self.last_event = event["id"]
-            if self.alarm_after is None and event["kind"] == "alarm" and event["text"].split()[1] in ("users-fail:", "failover:"):
+            if self.alarm_after is None and event["kind"] == "alarm" and event["text"].split()[1] in ("users-fail:", "answers:", "failover:"):
                 self.alarm_after = elapsed
         if any(it["ask"]["group"] == "app" for it in deployment.get("/v1/overview")["asks"]):
             self.approvals += 1
@@ -199,32 +199,44 @@ def strike_all(deployment, names):
 
 
 def ordinary_day(deployment, seconds):
-    """2 % errors on both planes, a crawler, rushes and releases must move and page no one."""
+    """2 % errors on both planes, a crawler, long polls, rushes, releases and nights must move and page no one."""
     crowd, noise, released = install(deployment), Fault(percent=2), []
     time.sleep(15)
     old = {path: {it["id"] for it in deployment.get(path)} for path in ("/v1/switchovers", "/v1/shifts", "/v1/alarms")}
     in_background(crowd.crawl, 10)
-    began, news = time.time(), set()
+    for address in crowd.addresses[:10]:
+        in_background(crowd.keep_tab_open, address)
+    began, news, tickets = time.time(), set(), set()
 
     def pass_time(span):
         end = min(time.time() + span, began + seconds)
         while time.time() < end:
-            news.update(f"{path}: {it.get('text', it['id'])}" for path, known in old.items() for it in deployment.get(path) if it["id"] not in known)
+            for path, known in old.items():
+                for it in deployment.get(path):
+                    if it["id"] not in known:
+                        (tickets if it.get("kind") == "answers" else news).add(f"{path}: {it['id']}" if "text" not in it else it["text"])
             time.sleep(2)
 
     while time.time() < began + seconds:
-        # A release reaches one plane, and then the other.
-        for plane in random.sample(PLANES, 2):
+        # A page that only the standby still serves would be a failure, so a release reaches that first.
+        active = deployment.planes()["app"]
+        for plane in OTHER[active], active:
             set_faults(deployment, plane, *released, noise)
             pass_time(20)
         crowd.rate = 3 * RATE
         pass_time(20)
         crowd.rate = RATE
         pass_time(random.uniform(30, 60))
+        # At night only the tabs are left, and their sessions expire.
+        crowd.rate = NIGHT_RATE / 10
+        for plane in PLANES:
+            set_faults(deployment, plane, Fault(401, path=POLL), *released, noise)
+        pass_time(60)
+        crowd.rate = RATE
         paths = random.sample(["/pages/home", "/api/products", "/api/search", "/api/offers"], 2)
         released = [Fault(random.choice([302, 404]), path=path) for path in paths]
     requests = crowd.between(began)
     errors = sum(it.status is None or it.status >= 500 for it in requests)
-    print(f"{'FAILED' if news else 'ok':6} {seconds} ordinary seconds: {len(requests)} requests, {errors} errors; moves and alarms: {len(news)}")
+    print(f"{'FAILED' if news else 'ok':6} {seconds} ordinary seconds: {len(requests)} requests, {errors} errors; moves and other alarms: {len(news)}; texts of tickets: {len(tickets)}")
     print("".join(f"         {it}\n" for it in sorted(news)[:10]), end="")
     return not news

@@ -22,6 +22,7 @@ use biplane::edge::telemetry::{Metrics, record_alarms};
 /// The alerts that the fake exporter triggers.
 pub(super) const FAKED: &[&str] = &[
     "BiplaneAhead",
+    "BiplaneAnswers",
     "BiplaneBackup",
     "BiplaneCheckNotMade",
     "BiplaneClock",
@@ -109,6 +110,7 @@ fn say(bad: bool) {
     let count = usize::from(bad);
     let kinds = [
         "ahead",
+        "answers",
         "backup",
         "check",
         "clock",

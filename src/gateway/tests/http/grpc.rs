@@ -68,3 +68,28 @@ async fn call_that_reaches_no_plane_is_unavailable() {
     assert!(response.status() == 200 && response.body().is_end_stream());
     assert_eq!(response.headers()["grpc-status"], "14");
 }
+
+#[tokio::test]
+async fn server_error_in_the_trailers_is_a_failure() {
+    let listener = TcpListener::bind(local()).await.expect("a port");
+    let world = http_world([listener.local_addr().expect("an address"); 2], mode(|_, _| {})).await;
+    world.gateway().learn(&served::response_of_controller());
+    tokio::spawn(async move {
+        let stream = listener.accept().await.expect("a client").0;
+        let mut connection = h2::server::handshake(stream).await.expect("HTTP/2");
+        let mut statuses = ["0", "5", "13"].into_iter();
+        while let Some(Ok((_, mut reply))) = connection.accept().await {
+            let head = Response::builder().header("content-type", "application/grpc").body(());
+            let mut call = reply.send_response(head.expect("a response"), false).expect("sends");
+            let mut trailers = hyper::HeaderMap::new();
+            trailers.insert("grpc-status", name(statuses.next().expect("three calls").parse()));
+            call.send_trailers(trailers).expect("sends");
+        }
+    });
+    for (requests, failed) in [(1, 0), (2, 0), (3, 1)] {
+        in_time(call(&world).await.into_body().trailers()).await.expect("an end");
+        let users =
+            || world.gateway().report().served.remove("shop").unwrap_or_default().totals.users;
+        until(|| (users().requests, users().failed) == (requests, failed)).await;
+    }
+}

@@ -46,3 +46,58 @@ async fn full_plane_sheds_to_the_other_one_unless_that_is_down() {
     let _polling = tokio::spawn(async move { poller.ask("GET /poll", "").await });
     until(|| east.connections() == 2).await;
 }
+
+/// Returns a site on whose east plane one request fits. The next one goes to west.
+async fn with_one_slot() -> Site {
+    let (east, west) = (Server::start("east", None).await, Server::start("west", None).await);
+    let world = World::start_with([east.address, west.address], |settings| {
+        settings.listeners[0].http = Some(mode(|_, _| {}));
+        settings.limits = vec![LimitSettings {
+            routes: [name(ServiceName::new("web"))].into(),
+            in_flight: InFlight::ByPlane([(name(PlaneName::new("east")), 1)].into()),
+            queue: Duration::from_millis(20),
+        }];
+    });
+    world.publish(1, "east", OnSwitch::Drain).await;
+    Site { world, east, west }
+}
+
+async fn until_east_has_room(site: &Site) {
+    let mut client = site.world.client().await;
+    in_time(async { while client.get().await != "200 east" {} }).await;
+}
+
+#[tokio::test]
+async fn slow_upload_has_no_slot() {
+    let site = with_one_slot().await;
+    let mut stream = site.world.connect().await;
+    let start = b"POST / HTTP/1.1\r\nhost: a\r\ncontent-length: 9\r\n\r\nslow";
+    stream.write_all(start).await.expect("sends");
+    until(|| site.east.requests() == 1).await;
+    until_east_has_room(&site).await;
+}
+
+#[tokio::test]
+async fn streamed_response_keeps_its_slot_also_when_its_client_has_left() {
+    let site = with_one_slot().await;
+    let (mut reader, mut other) = (site.world.client().await, site.world.client().await);
+    let response = reader.send("GET /endless", "").await;
+    assert_eq!(other.get().await, "200 west");
+    drop((response, reader));
+    tokio::time::sleep(limits::HALF_CLOSED + Duration::from_millis(500)).await;
+    assert_eq!(other.get().await, "200 west");
+}
+
+#[tokio::test]
+async fn abandoned_request_keeps_its_slot_until_the_plane_responds() {
+    let site = with_one_slot().await;
+    site.east.set(Behaviour::Hang);
+    let mut stream = site.world.connect().await;
+    stream.write_all(b"GET / HTTP/1.1\r\nhost: a\r\n\r\n").await.expect("sends");
+    until(|| site.east.requests() == 1).await;
+    drop(stream);
+    tokio::time::sleep(limits::HALF_CLOSED + Duration::from_millis(500)).await;
+    assert_eq!(site.world.client().await.get().await, "200 west");
+    site.east.set(Behaviour::Status(200));
+    until_east_has_room(&site).await;
+}

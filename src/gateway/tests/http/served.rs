@@ -100,3 +100,85 @@ async fn idle_gateway_checks_the_failing_pages_on_both_planes() {
     assert_eq!((results.here.passed(), results.there.failed), (0, 0));
     assert_eq!(totals.users.requests, 0, "checks are no users");
 }
+
+#[tokio::test]
+async fn page_that_only_the_standby_serves_has_failed() {
+    for (of_standby, has_failed) in [(200, true), (404, false)] {
+        let site = Site::start().await;
+        site.world.gateway().learn(&response_of_controller());
+        let mut client = site.world.client().await;
+        for _ in 0..10 {
+            client.get().await;
+        }
+        site.east.set(Behaviour::Status(404));
+        site.west.set(Behaviour::Status(of_standby));
+        in_time(async {
+            while site.west.requests() < 2 || (has_failed && served(&site).totals.unsaved == 0) {
+                assert_eq!(client.get().await, "404 east");
+            }
+        })
+        .await;
+        for _ in 0..10 {
+            client.get().await;
+        }
+        assert_eq!(served(&site).totals.users.failed > 0, has_failed);
+    }
+}
+
+#[tokio::test]
+async fn client_that_a_limiter_holds_back_is_not_retried() {
+    let site = Site::start_with(|_, it| it.retry_statuses = vec![429]).await;
+    site.east.set(Behaviour::Status(429));
+    assert_eq!(site.world.client().await.get().await, "429 east");
+}
+
+#[tokio::test]
+async fn response_after_the_client_has_given_up_is_a_failure() {
+    let site = watched().await;
+    assert_eq!(site.world.client().await.post().await, "200 east");
+    site.east.set(Behaviour::Hang);
+    let mut stream = site.world.connect().await;
+    stream.write_all(b"POST / HTTP/1.1\r\nhost: shop.test\r\n\r\n").await.expect("sends");
+    until(|| site.east.requests() == 2).await;
+    tokio::time::sleep(limits::ABANDONED_AFTER * 3 / 2).await;
+    drop(stream);
+    tokio::time::sleep(Duration::from_millis(300)).await;
+    site.east.set(Behaviour::Status(200));
+    until(|| served(&site).totals.users == Share { requests: 2, failed: 1 }).await;
+}
+
+#[tokio::test]
+async fn websocket_that_the_plane_drops_at_once_has_failed() {
+    let site = watched().await;
+    for (path, requests, failed) in [("/socket", 1, 0), ("/socket-dies", 2, 1)] {
+        let mut stream = site.world.connect().await;
+        let head = format!(
+            "GET {path} HTTP/1.1\r\nhost: a\r\nconnection: upgrade\r\nupgrade: websocket\r\n\r\n"
+        );
+        stream.write_all(head.as_bytes()).await.expect("sends");
+        until(|| served(&site).totals.users == Share { requests, failed }).await;
+    }
+}
+
+#[tokio::test]
+async fn health_checks_and_rules_without_judge_are_no_users() {
+    let (east, west) = (Server::start("east", None).await, Server::start("west", None).await);
+    let (path, route) = (name("/status".parse()), name(ServiceName::new("web")));
+    let rule = Rule { host: HostPattern::Any, path, route, settings: RuleSettings::default() };
+    let world = World::start_with([east.address, west.address], |settings| {
+        settings.listeners[0].http = Some(mode(|mode, _| mode.rules = vec![rule.clone()]));
+        let options = crate::ListenerOptions { unjudged: vec![rule], ..Default::default() };
+        settings.options.insert(settings.listeners[0].address, options);
+    });
+    world.publish(1, "east", OnSwitch::Drain).await;
+    world.gateway().learn(&response_of_controller());
+    let site = Site { world, east, west };
+    for (path, agent) in [("/status", "curl/8"), ("/", "kube-probe/1.31"), ("/", "curl/8")] {
+        let head = format!(
+            "GET {path} HTTP/1.1\r\nhost: a\r\nconnection: close\r\nuser-agent: {agent}\r\n\r\n"
+        );
+        assert!(site.world.exchange(&head).await.starts_with("HTTP/1.1 200"));
+    }
+    until(|| served(&site).totals.users.requests > 0).await;
+    assert_eq!(served(&site).totals.users.requests, 1);
+}

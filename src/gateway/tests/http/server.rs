@@ -196,9 +196,10 @@ async fn answer(
             });
             response.body(StreamBody::new(first.chain(end)).boxed_unsync())
         }
-        "/socket" => {
+        path @ ("/socket" | "/socket-dies") => {
+            let lives = path == "/socket";
             tokio::spawn(async move {
-                let Ok(socket) = upgrade.await else { return };
+                let Some(socket) = upgrade.await.ok().filter(|_| lives) else { return };
                 let (mut reading, mut writing) = tokio::io::split(TokioIo::new(socket));
                 let _ = tokio::io::copy(&mut reading, &mut writing).await;
             });

@@ -225,7 +225,7 @@ impl Leader {
         self.site_watch.watch(cx, out, soft);
         soft.losses.propose(cx, out, &soft.gateways);
         self.user_outages.watch(cx, out, &soft.served, &soft.users);
-        soft.shifting.watch(cx, out, self.office.ledger_now(cx));
+        soft.shifting.watch(cx, out, &soft.served, self.office.ledger_now(cx));
         if self.questions.next_due() < Moment::NEVER
             && !mutants::active(Mutant::M144EndOfHoldMissed)
         {

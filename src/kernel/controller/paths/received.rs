@@ -113,7 +113,7 @@ impl PathReports {
             }
         }
         let mut newest: Vec<_> = newest.into_iter().collect();
-        newest.sort_by_key(|(_, route)| Reverse(route.successes));
+        newest.sort_by_key(|(_, route)| Reverse(route.successes.saturating_add(route.redirects)));
         let mut groups: BTreeMap<GroupName, Vec<UsualRoute>> = BTreeMap::new();
         for ((group, _), route) in newest.into_iter().take(ROUTES_SHARED) {
             groups.entry(group.clone()).or_default().push(route);

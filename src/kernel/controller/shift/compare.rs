@@ -14,8 +14,10 @@ use biplane_model::{
 use serde::{Deserialize, Serialize};
 
 use crate::controller::peer::PeerMessage;
+use crate::controller::users::records::UserRecords;
 use crate::controller::{Context, GatewayReport, Sink, SoFar, limits};
 use crate::ledger::{Command, DRILLS_SINCE, Ledger, is_automatic_return};
+use crate::served::Share;
 use crate::shift::{
     Compared, ComparisonStage, PlaneTrafficSummary, Shift, State, StepComparisonResult, Tally,
     Traffic, Windows, judge_relief, judge_trial, limits as of_shifts, much_worse, required_answers,
@@ -158,7 +160,13 @@ impl Shifting {
     }
 
     /// Proposes a comparison for each step that has finished or is clearly going wrong.
-    pub(crate) fn watch(&mut self, cx: &Context, out: &mut Sink, ledger_now: Option<LedgerTime>) {
+    pub(crate) fn watch(
+        &mut self,
+        cx: &Context,
+        out: &mut Sink,
+        records: &UserRecords,
+        ledger_now: Option<LedgerTime>,
+    ) {
         self.sample(cx);
         let shifts = cx.ledger.shifts();
         if shifts.live.is_empty() {
@@ -170,7 +178,7 @@ impl Shifting {
         let live = shifts.running();
         let compared: Vec<(ShiftId, Epoch, Compared)> = live
             .filter(|shift| shift.state == State::Comparing)
-            .filter_map(|shift| self.compared(cx, shift, ledger_now?))
+            .filter_map(|shift| self.compared(cx, records, shift, ledger_now?))
             .collect();
         let kept = &cx.ledger.shifts().kept;
         self.proposed.retain(|id, _| kept.get(id).is_some_and(|s| s.state != State::Ended));
@@ -205,6 +213,7 @@ impl Shifting {
     fn compared(
         &self,
         cx: &Context,
+        records: &UserRecords,
         shift: &Shift,
         now: LedgerTime,
     ) -> Option<(ShiftId, Epoch, Compared)> {
@@ -216,6 +225,20 @@ impl Shifting {
             return None;
         }
         let (home, to) = self.of(shift, epoch);
+        // Each kind of shift judges the sums below, by its own goal. None may break a part.
+        let before = cx.ledger.trial_of_errors(shift).map(|it| it.users_before).unwrap_or_default();
+        if to.all() > 0
+            && !mutants::active(Mutant::M67WorseIsFit)
+            && let Some(worse) =
+                records.worse(cx, &shift.group, &shift.to, [Share::default(), before])
+        {
+            let why = worse.reason(&shift.to, &shift.home);
+            return Some((
+                shift.id,
+                epoch,
+                comparison(StepComparisonResult::Worse, why, &home, &to),
+            ));
+        }
         let none = Windows::default();
         let sampled = self.sampled.get(&shift.id).filter(|it| it.epoch == epoch);
         let windows = sampled.map_or(&none, |sampled| &sampled.windows);
@@ -328,7 +351,12 @@ mod tests {
                 [(shop(), traffic)].into(),
             );
             for _ in 0..2 {
-                shifting.watch(&f.cx, &mut f.out, Some(f.cx.ledger.time() + MS * 10_000));
+                shifting.watch(
+                    &f.cx,
+                    &mut f.out,
+                    &f.soft.served,
+                    Some(f.cx.ledger.time() + MS * 10_000),
+                );
             }
             let [Command::Compared { compared, .. }] = f.out.commands() else { panic!("one") };
             assert_eq!(compared.found, found);

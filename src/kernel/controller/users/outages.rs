@@ -11,7 +11,7 @@ use serde::{Deserialize, Serialize};
 use super::errors::UserReports;
 use super::records::{GroupRecord, REPORT_LAG_MS, UserRecords, failing_percent};
 use crate::controller::{Context, Sink, limits};
-use crate::ledger::{Command, Outage, SERVED_SINCE, limits as of_ledger};
+use crate::ledger::{ARBITER_SINCE, Command, Outage, SERVED_SINCE, limits as of_ledger};
 use crate::served::{self, Failing, Stretch, UserImpact};
 
 /// Time after its end for which an outage may still get its counts.
@@ -73,7 +73,7 @@ impl UserOutages {
                 ledger.user_errors(group).is_some() || ledger.trying(group).is_some();
             self.count(out, subject, has_evidence);
             if !self.judged.contains_key(group)
-                && let Some(command) = subject.trial_result(samples)
+                && let Some(command) = subject.trial_result(records, samples)
             {
                 self.judged.insert(group.clone(), cx.now);
                 out.propose(command);
@@ -162,7 +162,7 @@ impl Subject<'_> {
         let after = counted.filter(|it| *it <= self.now).unwrap_or_default();
         let lasting = if has_evidence { Duration::ZERO } else { served::limits::LASTING };
         let stretch = self.record.history.failing(self.percent(), lasting, after, self.now)?;
-        // The first failures may have been left out, as those of the worst client.
+        // The first failures may have been left out, as those of the worst clients.
         let start = WallTime(stretch.after.0.saturating_sub(REPORT_LAG_MS)).max(after);
         let same_until = |end: WallTime| end.0 + whole_ms(served::limits::SAME_OUTAGE);
         let outage =
@@ -231,27 +231,34 @@ impl Subject<'_> {
         is_news.then_some((Some(outage.id), impact))
     }
 
-    fn trial_result(self, samples: &UserReports) -> Option<Command> {
-        let (trial, switchover, routed) = self.cx.ledger.watched_move(self.group)?;
-        let is_watched = self.now.0 < routed.wall.0 + whole_ms(of_ledger::MOVE_WATCHED);
-        let stretch =
-            self.record.since_move(self.cx, self.group, routed.wall).filter(|_| is_watched)?;
-        let totals = self.record.history.sum(stretch.after, self.now);
-        let (switchover, harm) = (switchover.id, totals.harm());
-        if harm.exceeds(self.percent())
-            && harm.is_worse_than(trial.users_before)
-            && !samples.both_planes_fail(self.cx, self.group, &trial.to)
-        {
-            return Some(Command::TrialFailed { switchover, is_worse: true, after: harm });
+    fn trial_result(self, records: &UserRecords, samples: &UserReports) -> Option<Command> {
+        let Self { cx, group, record, now, .. } = self;
+        let (trial, switchover, routed) = cx.ledger.watched_move(group)?;
+        if now.0 >= routed.wall.0 + whole_ms(of_ledger::MOVE_WATCHED) {
+            return None;
         }
+        let stretch = record.since_move(cx, group, routed.wall);
+        let totals = stretch.map(|it| record.history.sum(it.after, now)).unwrap_or_default();
+        let switchover = switchover.id;
+        if let Some(worse) =
+            records.worse(cx, group, &trial.to, [totals.harm(), trial.users_before])
+            && !samples.both_planes_fail(cx, group, &trial.to)
+        {
+            let after = worse.here;
+            let evidence = Some(worse).filter(|_| cx.ledger.ruleset() >= ARBITER_SINCE);
+            return Some(Command::TrialFailed { switchover, is_worse: true, after, evidence });
+        }
+        let stretch = stretch?;
         let is_no_better = trial.setback.is_none()
             && stretch.failing >= served::limits::LASTING
             && stretch.after.0 < routed.wall.0 + whole_ms(served::limits::SAME_OUTAGE)
             && totals.plane.ppm() * 2 > trial.plane_before.ppm();
+        let (after, evidence) = (totals.plane, None);
         is_no_better.then_some(Command::TrialFailed {
             switchover,
             is_worse: false,
-            after: totals.plane,
+            after,
+            evidence,
         })
     }
 }

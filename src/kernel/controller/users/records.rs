@@ -14,9 +14,11 @@ use crate::controller::member::peers::Peers;
 use crate::controller::peer::PeerMessage;
 use crate::controller::{Context, GatewayReport, Sink, limits};
 use crate::drill::CarriedLoad;
-use crate::ledger::{ErrorContext, Ledger, SERVED_SINCE};
+use crate::ledger::{ARBITER_SINCE, ErrorContext, Ledger, SERVED_SINCE};
+use crate::served::worse::{Compared, worse};
 use crate::served::{
-    self, Failing, History, PagesToCheck, ServedReport, Share, Stretch, UserTotals,
+    self, ChangedPath, Clients, Failing, History, Outcomes, PagesToCheck, ServedReport, Share,
+    Stretch, UserTotals, Worse,
 };
 use crate::shift::allows_steps;
 
@@ -34,6 +36,9 @@ const SLOWDOWN_REQUESTS: u64 = 10;
 const SLOWDOWN_MS: u64 = 1_000;
 /// It must also be this many times the mean before the move.
 const SLOWDOWN_FACTOR: u64 = 5;
+
+/// The failures of a few clients get a ticket if there are this many in two periods in a row.
+const FEW_CLIENTS_FAILURES: u64 = 5;
 
 /// One gateway process's records, as controllers relay them.
 #[derive(Debug, Serialize, Deserialize)]
@@ -104,6 +109,9 @@ pub(super) struct GroupRecord {
     pub(super) history: History,
     feeds: Vec<Feed>,
     show_at: Moment,
+    /// When the failures of a few clients were last reported.
+    #[serde(default)]
+    few_failed_at: WallTime,
 }
 
 /// The records of all groups that have had users.
@@ -211,6 +219,25 @@ impl UserRecords {
         Some(reasons::users_fail_after_move(&record.describe(cx, stretch).reason()))
     }
 
+    /// Compares what the users of `plane` get with what those of the other plane get, or last got.
+    /// `here` and `there` are all requests on both.
+    pub(crate) fn worse(
+        &self,
+        cx: &Context,
+        group: &GroupName,
+        plane: &PlaneName,
+        [here, there]: [Share; 2],
+    ) -> Option<Worse> {
+        let mut parts = Outcomes::default();
+        let record = self.groups.get(group).filter(|_| cx.ledger.ruleset() >= ARBITER_SINCE);
+        for feed in record.into_iter().flat_map(|it| it.current(cx.now)) {
+            parts.add(&feed.report.outcomes);
+        }
+        let plane = usize::from(plane > cx.ledger.config()?.other_plane(plane)?);
+        let percent = failing_percent(&cx.ledger, group);
+        worse(Compared { here, there, parts: &parts, plane, percent })
+    }
+
     /// Describes the failures or delays since `since`, if they clearly exceed those before a move `began`.
     pub(crate) fn worse_than_before(
         &self,
@@ -231,7 +258,11 @@ impl UserRecords {
         let outage = cx.ledger.last_outage(group).filter(|it| it.detected.wall <= began);
         let was_failing =
             outage.is_some_and(|it| it.end.as_ref().is_none_or(|end| end.when.wall >= began));
-        let is_worse = stretch.share.is_worse_than(before) && (before.requests > 0 || !was_failing);
+        // The gateways' parts would include the pause of a database that has moved too. The stretch
+        // is the writes or the broken paths, if only those fail.
+        let (parts, percent) = (&Outcomes::default(), failing_percent(&cx.ledger, group));
+        let compared = Compared { here: stretch.share, there: before, parts, plane: 0, percent };
+        let is_worse = worse(compared).is_some() && (before.requests > 0 || !was_failing);
         is_worse.then(|| record.describe(cx, stretch).reason())
     }
 
@@ -279,6 +310,9 @@ impl GroupRecord {
                 if is_young { totals } else { UserTotals::default() }
             }
         };
+        if more.of_few_clients > 0 {
+            self.few_failed_at = cx.wall_now();
+        }
         self.history.add(cx.wall_now(), &more);
     }
 
@@ -343,7 +377,12 @@ impl GroupRecord {
         routes.sort();
         routes.dedup();
         routes.truncate(served::limits::ROUTES_NAMED);
-        let kind = self.history.sum(stretch.after, stretch.until).commonest();
+        let mut totals = self.history.sum(stretch.after, stretch.until);
+        if cx.ledger.ruleset() < ARBITER_SINCE {
+            // Older controllers cannot read that kind from the log.
+            totals.shed = 0;
+        }
+        let kind = totals.commonest();
         Failing { scope: stretch.scope, share: stretch.share, kind, routes, is_over: false }
     }
 
@@ -362,6 +401,47 @@ impl GroupRecord {
                     || self.current(cx.now).all(|other| other.gateway != feed.gateway))
         };
         self.feeds.iter().filter(is_unknown).map(|feed| &feed.gateway)
+    }
+
+    /// Returns whether too many requests have failed for long enough, even with retries.
+    pub(super) fn harms_users(&self, percent: u8, now: WallTime) -> bool {
+        let history = self.history.after_retries();
+        history.failing(percent, served::limits::LASTING, WallTime::default(), now).is_some()
+    }
+
+    /// Returns whether nine tenths of the failures that users see are a maintenance page.
+    pub(super) fn shows_maintenance_page(&self, now: WallTime) -> bool {
+        let totals = self.history.latest(served::limits::ROUTE_WATCHED, now);
+        totals.maintenance > 0
+            && totals.maintenance.saturating_mul(10) >= totals.unsaved.saturating_mul(9)
+    }
+
+    pub(super) fn failing_clients(&self, now: Moment) -> u32 {
+        let clients = self.current(now).map(|feed| feed.report.failing_clients);
+        clients.fold(Clients::default(), Clients::union).len()
+    }
+
+    pub(super) fn changed_paths(&self, now: Moment) -> Vec<&ChangedPath> {
+        let mut paths: Vec<_> = self.current(now).flat_map(|feed| &feed.report.changed).collect();
+        paths.sort();
+        paths.dedup_by_key(|it| &it.name);
+        paths.truncate(served::limits::ROUTES_NAMED);
+        paths
+    }
+
+    /// Returns the start of the last two periods, if a few clients have had nearly all failures in
+    /// both, and those were enough for an outage.
+    pub(super) fn few_clients_fail_since(&self, now: WallTime) -> Option<WallTime> {
+        let before =
+            |at: WallTime| WallTime(at.0.saturating_sub(whole_ms(served::limits::LASTING)));
+        let fail_until = |until: WallTime| {
+            let totals = self.history.sum(before(until), until);
+            let share = Share { failed: totals.of_few_clients, ..totals.users };
+            share.failed >= FEW_CLIENTS_FAILURES.max(totals.plane.failed.saturating_mul(4))
+                && share.ppm() >= u64::from(served::limits::FAILING_PERCENT) * 10_000
+        };
+        (self.few_failed_at > before(now) && fail_until(now) && fail_until(before(now)))
+            .then(|| before(before(now)))
     }
 
     pub(super) fn latest_share(&self, now: WallTime) -> Share {
@@ -388,9 +468,13 @@ fn two_digits(number: u64) -> u64 {
 
 /// Cuts a report from outside the cluster to the limits.
 fn bounded(mut report: ServedReport) -> ServedReport {
-    use served::limits::{ROUTE_CHARS, ROUTES_NAMED};
+    use served::limits::{ROUTE_CHARS, ROUTES_COMPARED, ROUTES_NAMED};
     report.broken_routes.truncate(ROUTES_NAMED);
-    for route in &mut report.broken_routes {
+    report.changed.truncate(ROUTES_NAMED);
+    report.outcomes.paths.truncate(ROUTES_COMPARED);
+    let changed = report.changed.iter_mut().map(|it| &mut it.name);
+    let compared = report.outcomes.paths.iter_mut().map(|it| &mut it.name);
+    for route in report.broken_routes.iter_mut().chain(changed).chain(compared) {
         *route = legible::shortened(&legible::one_line(route), ROUTE_CHARS);
     }
     if let Some(failing) = &mut report.failing_pages {

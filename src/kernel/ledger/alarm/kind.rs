@@ -91,12 +91,14 @@ named! {
         /// A database server has transactions that the primary lacks, or a database cannot fail
         /// over within `max_loss`.
         Database = "database",
-        /// Gateways count too many failed requests on a plane whose health checks pass.
+        /// Several users fail, even with retries, on a plane whose health checks pass.
         UsersFail = "users-fail",
         /// One kind has more alarms than the limit allows to list.
         More = "more",
         /// A certificate that a gateway gives to users has expired, or does so within days.
         PublicCertificate = "public-certificate",
+        /// A plane fails or refuses requests, but that is not known to harm several users.
+        Answers = "answers",
     }
 }
 
@@ -121,6 +123,7 @@ impl AlarmKind {
                 | Self::Upgrade
                 | Self::Comparison
                 | Self::NotReady
+                | Self::Answers
         )
     }
 
@@ -145,6 +148,7 @@ impl AlarmKind {
                 | Self::SiteLost
                 | Self::UsersFail
                 | Self::PublicCertificate
+                | Self::Answers
         )
     }
 
@@ -154,7 +158,7 @@ impl AlarmKind {
             Self::Failover | Self::Check | Self::DnsBehind | Self::Ahead => WATCHED_SINCE,
             Self::Backup | Self::Restore | Self::OldController | Self::Upgrade => RESTORE_SINCE,
             Self::Database => DATABASES_SINCE,
-            Self::PublicCertificate => crate::ledger::ARBITER_SINCE,
+            Self::PublicCertificate | Self::Answers => crate::ledger::ARBITER_SINCE,
             Self::UsersFail => crate::ledger::SERVED_SINCE,
             Self::Comparison => INSIGHT_SINCE,
             Self::Duplicate | Self::Storage | Self::OutdatedFile => crate::ledger::OPERATIONS_SINCE,

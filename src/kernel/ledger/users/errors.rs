@@ -156,18 +156,26 @@ impl Ledger {
                 .then_some(proof);
         }
         let failing = context.map(|it| it.plane).unwrap_or_default();
-        (self.trying(group).is_none() && self.against_trial(group, failing).is_none())
-            .then_some(proof)
+        // A repeat without steps pages an operator for approval, which hidden failures are not worth.
+        let is_needless = self.failed_trials(group) > 0
+            && !self.had_steps(group)
+            && context.is_some_and(|it| !it.allows_steps && !it.users.exceeds(1));
+        (!is_needless
+            && self.trying(group).is_none()
+            && self.against_trial(group, failing).is_none())
+        .then_some(proof)
     }
 
     /// Returns whether the only evidence against the active plane is too weak to move users without
-    /// an operator: one gateway's, or about requests that could be tested only with all users.
+    /// an operator: one gateway's, or about requests or a failed target that could be tested only with
+    /// all users.
     pub(crate) fn errors_need_approval(&self, group: &GroupName, source: &PlaneSum) -> bool {
         let is_only_evidence = source.users_fail.is_some() && source.down == 0 && !source.no_way_in;
         self.user_errors(group).filter(|_| is_only_evidence).is_some_and(|errors| {
             let basis = &errors.proof.basis;
             let allows_steps = errors.context.as_ref().is_some_and(|it| it.allows_steps);
-            basis.is_unconfirmed || (basis.untested.is_some() && !allows_steps)
+            let needs_steps = basis.untested.is_some() || self.failed_trials(group) > 0;
+            basis.is_unconfirmed || (needs_steps && !allows_steps)
         })
     }
 
@@ -266,7 +274,8 @@ pub(crate) fn users_fail(
     let until = ledger.time + limits::USER_ERRORS_LAST;
     let context = context.filter(|_| ledger.ruleset() >= SERVED_SINCE).map(|it| ErrorContext {
         // The obstacles depend on the group's facts, so those cannot look them up in turn.
-        allows_steps: it.allows_steps && ledger.can_try_in_steps(group),
+        allows_steps: (it.allows_steps || ledger.had_steps(group))
+            && ledger.can_try_in_steps(group),
         ..it.clone()
     });
     let errors =

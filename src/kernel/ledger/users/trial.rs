@@ -2,14 +2,16 @@
 //! Since ruleset 13.
 //!
 //! It moves users in steps where it can, and is compared with the time before it. If users are
-//! worse off they are taken back. That is a *setback*, after which no further trial starts until
-//! something has changed.
+//! worse off they are taken back. That is a *setback*, after which the next trial waits, and
+//! begins with a small step.
 
 use std::sync::Arc;
+use std::time::Duration;
 
 use biplane_model::mutants::{self, Mutant};
 use biplane_model::{
-    GroupName, PlaneName, Reason, ShiftId, Stamp, SwitchoverId, Verdict, reasons, whole_ms,
+    GroupName, PlaneName, Reason, ShiftId, Stamp, SwitchoverId, Verdict, WallTime, reasons,
+    whole_ms,
 };
 use serde::{Deserialize, Serialize};
 
@@ -21,10 +23,12 @@ use crate::ledger::shift::relief::{ReliefSteps, begin_relief};
 use crate::ledger::state::{Entry, Ledger};
 use crate::ledger::switchover::apply::begin_switchover;
 use crate::ledger::switchover::budget::note_trial_time;
-use crate::ledger::{Applied, AskState, FAILBACK, SERVED_SINCE, limits};
+use crate::ledger::{ARBITER_SINCE, Applied, AskState, FAILBACK, SERVED_SINCE, limits};
 use crate::policy::PlaneSum;
-use crate::served::Share;
-use crate::shift::{self, Shift, StepComparisonResult, TRIAL_REQUESTS, TRIAL_STEPS, TrialTerms};
+use crate::served::{Share, Worse};
+use crate::shift::{
+    self, REPEATED_TRIAL_STEP, Shift, StepComparisonResult, TRIAL_REQUESTS, TRIAL_STEPS, TrialTerms,
+};
 use crate::switchover::{Kind, Origin, Step, Switchover};
 
 /// A group's latest trial.
@@ -51,6 +55,28 @@ pub struct Trial {
     pub is_second: bool,
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub setback: Option<Setback>,
+    /// The number of trials of this target that have failed in a row before it. Since ruleset 14.
+    #[serde(default, skip_serializing_if = "is_zero")]
+    pub repeats: u8,
+}
+
+#[expect(clippy::trivially_copy_pass_by_ref, reason = "serde passes a reference")]
+const fn is_zero(count: &u8) -> bool {
+    *count == 0
+}
+
+impl Trial {
+    /// Returns the time for which no trial follows this one.
+    fn pause(&self, setback: &Setback) -> Duration {
+        match setback.kind {
+            SetbackKind::Worse | SetbackKind::NoBetter => {
+                let doubled = shift::limits::TRIAL_PAUSE * (1 << self.repeats.min(8));
+                doubled.min(shift::limits::TRIAL_PAUSE_MAX)
+            }
+            SetbackKind::Aborted => limits::SETBACK_KEPT,
+            SetbackKind::Recovered | SetbackKind::Unmeasured => Duration::ZERO,
+        }
+    }
 }
 
 /// The way in which a trial has not helped.
@@ -112,43 +138,77 @@ impl Ledger {
         is_watched.then_some((trial, last, Stamp { at: routed.at, wall: routed.wall }))
     }
 
-    /// Returns the last trial's setback, unless something has changed since: the configuration, the
-    /// health of the plane that was tried, the route, or a test with real users. A setback also
-    /// lapses for an outage that begins long after it.
+    /// Returns the last trial's setback for an hour, unless the group has moved or was tested since.
     pub fn standing_setback(&self, group: &GroupName) -> Option<(&Trial, &Setback)> {
-        let (state, settings) = self.groups().get(group).zip(self.settings.group(group))?;
+        let state = self.groups().get(group)?;
         let trial = state.trial.as_deref()?;
         let setback = trial.setback.as_ref()?;
-        let target = self.settings.plane_index(&trial.to)?;
-        let mut verdicts = settings.services.iter().filter_map(|it| self.verdict_since(it, target));
-        let outage = state.outage.map_or(self.time, |it| it.at);
-        let has_changed = self.config_version() != setback.config
-            || verdicts.any(|since| since > setback.at.wall)
-            || self
-                .record_of_last_move(group)
-                .is_some_and(|it| it.id.index > setback.index && it.routed_in().is_some())
+        let has_lapsed = if self.ruleset() >= ARBITER_SINCE {
+            self.time >= setback.at.at + limits::SETBACK_KEPT
+        } else {
+            self.has_lapsed_in_ruleset_13(group, trial, setback)?
+        };
+        let is_outdated = self
+            .record_of_last_move(group)
+            .is_some_and(|it| it.id.index > setback.index && it.routed_in().is_some())
             || state.drilled.is_some_and(|at| at > setback.at.wall)
-            || state.tried.as_ref().is_some_and(|it| it.well && it.shift.index > setback.index)
-            || outage > setback.at.at + limits::SETBACK_KEPT;
-        (!has_changed).then_some((trial, setback))
+            || state.tried.as_ref().is_some_and(|it| it.well && it.shift.index > setback.index);
+        (!has_lapsed && !is_outdated).then_some((trial, setback))
     }
 
-    /// Returns why no trial may start while the active plane fails this share. Twice the failures
-    /// are a change too.
+    /// Logs of ruleset 13 repeat a trial only after a change, or in a much later outage.
+    fn has_lapsed_in_ruleset_13(
+        &self,
+        group: &GroupName,
+        trial: &Trial,
+        setback: &Setback,
+    ) -> Option<bool> {
+        let (state, settings) = self.groups().get(group).zip(self.settings.group(group))?;
+        let target = self.settings.plane_index(&trial.to)?;
+        let mut verdicts = settings.services.iter().filter_map(|it| self.verdict_since(it, target));
+        Some(
+            self.config_version() != setback.config
+                || verdicts.any(|since| since > setback.at.wall)
+                || state.outage.map_or(self.time, |it| it.at)
+                    > setback.at.at + limits::SETBACK_KEPT,
+        )
+    }
+
+    /// Returns why no trial may start now. `failing` are the active plane's latest requests.
     pub(crate) fn against_trial(&self, group: &GroupName, failing: Share) -> Option<Reason> {
         let (trial, setback) = self.standing_setback(group)?;
-        let blocks = matches!(
-            setback.kind,
-            SetbackKind::Worse | SetbackKind::NoBetter | SetbackKind::Aborted
-        ) && !failing.is_clearly_above(2 * trial.plane_before.ppm());
-        blocks.then(|| reasons::trial_not_repeated(&trial.to, &setback.at.wall, &setback.why))
+        let (pause, at) = (trial.pause(setback), setback.at);
+        if self.ruleset() < ARBITER_SINCE {
+            let blocks =
+                !pause.is_zero() && !failing.is_clearly_above(2 * trial.plane_before.ppm());
+            return blocks.then(|| reasons::trial_not_repeated(&trial.to, &at.wall, &setback.why));
+        }
+        let tried = reasons::trial_failed_before(&trial.to, &at.wall, &setback.why);
+        let again = WallTime(at.wall.0 + whole_ms(pause));
+        (self.time < at.at + pause).then(|| reasons::trial_paused(&tried, &again))
     }
 
     /// Describes the last trial, if it has shown that its target serves users no better.
     pub(crate) fn unhelpful_trial(&self, group: &GroupName) -> Option<Reason> {
-        let (_, setback) = self.standing_setback(group)?;
-        let failing = self.failing(group).map(|(_, it)| it.share).unwrap_or_default();
-        self.against_trial(group, failing).filter(|_| setback.kind != SetbackKind::Aborted)
+        let (trial, setback) = self.standing_setback(group)?;
+        matches!(setback.kind, SetbackKind::Worse | SetbackKind::NoBetter)
+            .then(|| reasons::trial_failed_before(&trial.to, &setback.at.wall, &setback.why))
+    }
+
+    /// Returns the number of trials that have failed in a row. The next one then begins with few users.
+    pub(super) fn failed_trials(&self, group: &GroupName) -> u8 {
+        match self.standing_setback(group).filter(|_| self.ruleset() >= ARBITER_SINCE) {
+            Some((trial, setback)) => {
+                trial.repeats.saturating_add((!trial.pause(setback).is_zero()).into())
+            }
+            None => 0,
+        }
+    }
+
+    /// Returns whether a trial has failed that had enough users for steps. Its repeat has them too, even
+    /// if the last seconds had fewer.
+    pub(super) fn had_steps(&self, group: &GroupName) -> bool {
+        self.failed_trials(group) > 0 && self.trial(group).is_some_and(|it| it.shift.is_some())
     }
 
     /// Returns whether the users who fail could leave their plane with a shift.
@@ -198,7 +258,9 @@ pub(crate) fn begin_trial(ledger: &mut Ledger, entry: &mut Entry, switchover: Sw
     let group = &switchover.group.clone();
     let Some(errors) = ledger.user_errors(group) else { return };
     let context = errors.context.clone().unwrap_or_default();
-    let is_urgent = context.plane.ppm() >= 500_000 && errors.proof.basis.untested.is_none();
+    let repeats = ledger.failed_trials(group);
+    let is_urgent =
+        context.plane.ppm() >= 500_000 && errors.proof.basis.untested.is_none() && repeats == 0;
     let mut trial = Trial {
         from: switchover.from.clone(),
         to: switchover.to.clone(),
@@ -210,21 +272,28 @@ pub(crate) fn begin_trial(ledger: &mut Ledger, entry: &mut Entry, switchover: Sw
         switchover: None,
         is_second: ledger.last_setback(group) == Some(SetbackKind::Recovered),
         setback: None,
+        repeats,
     };
     let is_automatic = switchover.kind == Kind::Automatic;
     if is_urgent || !context.allows_steps || !ledger.can_try_in_steps(group) {
         trial.switchover = Some(begin_switchover(ledger, entry, switchover));
     } else {
-        trial.shift = begin_steps(ledger, entry, &switchover);
+        trial.shift = begin_steps(ledger, entry, &switchover, repeats);
     }
-    if is_automatic {
+    // The pauses limit the repeats. Counting them would use up the budget, and page an operator.
+    if is_automatic && repeats == 0 {
         note_trial_time(ledger, group);
     }
     store(ledger, group, trial);
 }
 
 /// Starts the shift in place of the switchover. The shift's comparison replaces the evidence.
-fn begin_steps(ledger: &mut Ledger, entry: &mut Entry, instead: &Switchover) -> Option<ShiftId> {
+fn begin_steps(
+    ledger: &mut Ledger,
+    entry: &mut Entry,
+    instead: &Switchover,
+    repeats: u8,
+) -> Option<ShiftId> {
     let group = &instead.group;
     let state = ledger.groups.users_mut(group, UsersKey(()))?;
     Arc::make_mut(state.user_errors.as_mut()?).current = false;
@@ -235,7 +304,11 @@ fn begin_steps(ledger: &mut Ledger, entry: &mut Entry, instead: &Switchover) -> 
         _ => None,
     });
     let steps = ReliefSteps {
-        shares: TRIAL_STEPS.to_vec(),
+        shares: (repeats > 0)
+            .then_some(REPEATED_TRIAL_STEP)
+            .into_iter()
+            .chain(TRIAL_STEPS)
+            .collect(),
         bake_ms: whole_ms(shift::limits::TRIAL_BAKE),
         answers: TRIAL_REQUESTS,
     };
@@ -266,6 +339,7 @@ pub(crate) fn note_relief_start(ledger: &mut Ledger, id: ShiftId) {
         switchover: None,
         is_second: false,
         setback: None,
+        repeats: ledger.failed_trials(&shift.group),
     };
     store(ledger, &shift.group, trial);
 }
@@ -327,6 +401,7 @@ pub(crate) fn trial_failed(
     id: SwitchoverId,
     is_worse: bool,
     after: Share,
+    evidence: Option<&Worse>,
 ) {
     let Some(group) = &ledger.switchovers().get(&id).map(|it| it.group.clone()) else { return };
     let Some((trial, ..)) = ledger.watched_move(group).filter(|(_, it, _)| it.id == id) else {
@@ -334,7 +409,10 @@ pub(crate) fn trial_failed(
     };
     let Trial { from, to, plane_before, users_before, setback, .. } = trial.clone();
     let before = if is_worse { users_before } else { plane_before };
-    let counts = reasons::trial_compared(&after.failed, &after.requests, &to, &before.ppm(), &from);
+    let counts = match evidence.filter(|_| ledger.ruleset() >= ARBITER_SINCE) {
+        Some(worse) => worse.reason(&to, &from),
+        None => reasons::trial_compared(&after.failed, &after.requests, &to, &before.ppm(), &from),
+    };
     let back =
         is_worse.then(|| way_back(ledger, group, &from, reasons::trial_taken_back(&id, &counts)));
     if let Some(back) = back.flatten() {

@@ -58,7 +58,12 @@ fn run(traffic: &Traffic, seed: u64, planes: impl Fn(Attempt) -> Answer) -> Opti
             let client = if traffic.flood && below(2) == 0 { 0 } else { below(traffic.clients) };
             let (safe, page) = (below(2) == 0, below(100));
             let plan = if safe { record.plan(now, EAST) } else { Plan::default() };
-            let mut request = served::Request { plan, is_write: !safe, ..read(&entry, client, 0) };
+            let mut request = served::Request {
+                plan,
+                is_write: !safe,
+                is_from_proxy: traffic.clients == 1,
+                ..read(&entry, client, 0)
+            };
             let mut fails_on = |plane| {
                 let east = plane == EAST;
                 let answer = ms.checked_sub(ONSET * 1_000).map_or(Answer::Success, |ms| {

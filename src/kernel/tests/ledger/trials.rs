@@ -15,11 +15,15 @@ const QUARTER: Share = Share { requests: 400, failed: 100 };
 const ALL: Share = Share { requests: 400, failed: 400 };
 
 fn watching() -> TestLedger {
+    watching_under(SERVED_SINCE)
+}
+
+fn watching_under(ruleset: u32) -> TestLedger {
     let mut cluster = cluster();
     let policy = &mut cluster.groups.get_mut(&group("shop")).unwrap().policy;
     (policy.max_errors, policy.dwell) = (Some(5), secs(60));
     let mut book = TestLedger::empty();
-    book.log(vec![Command::Raise { ruleset: SERVED_SINCE }, Command::Configure(Box::new(cluster))]);
+    book.log(vec![Command::Raise { ruleset }, Command::Configure(Box::new(cluster))]);
     book.pass(secs(60));
     book.all_report("web=uu imap=uu");
     book
@@ -54,7 +58,7 @@ fn moved_at_once() -> (TestLedger, SwitchoverId) {
 }
 
 fn worse(switchover: SwitchoverId) -> Command {
-    Command::TrialFailed { switchover, is_worse: true, after: ALL }
+    Command::TrialFailed { switchover, is_worse: true, after: ALL, evidence: None }
 }
 
 /// Returns the command for failures in the last `seconds`.
@@ -113,7 +117,7 @@ fn users_leave_at_once_when_most_fail() {
 }
 
 #[test]
-fn worse_step_is_not_repeated_until_something_changes() {
+fn under_ruleset_13_a_worse_step_is_not_repeated_until_something_changes() {
     let setback = || {
         let mut book = watching();
         east_fails(&mut book, QUARTER, 2, true);
@@ -137,6 +141,36 @@ fn worse_step_is_not_repeated_until_something_changes() {
     restarted.all_report("web=uu imap=uu");
     assert_eq!(after(restarted, QUARTER), Decision::Switch, "west was restarted");
     assert_eq!(decide(&mut setback(), "web=du", "west"), [], "east is dead");
+}
+
+#[test]
+fn failed_trial_is_repeated_with_a_small_step_after_growing_pauses() {
+    let mut book = watching_under(ARBITER_SINCE);
+    for (first_step, minutes) in [(25, 1), (5, 2), (5, 4), (5, 8), (5, 16), (5, 16)] {
+        east_fails(&mut book, QUARTER, 2, true);
+        assert_eq!(decide(&mut book, "web=uu", "west"), []);
+        assert_eq!(book.ledger.routes()[&group("shop")].share, first_step);
+        book.compare(live_shift(&book).unwrap(), StepComparisonResult::Worse, 2);
+        book.pass(secs(minutes * 60 - 5));
+        east_fails(&mut book, ALL, 2, true);
+        assert_eq!(decision(&book), Decision::Stay);
+        book.pass(secs(5));
+    }
+    east_fails(&mut book, ALL, 2, false);
+    assert_eq!(decision(&book), Decision::Switch, "a quiet moment needs no approval");
+}
+
+#[test]
+fn trial_without_steps_is_repeated_only_with_approval() {
+    let mut book = watching_under(ARBITER_SINCE);
+    east_fails(&mut book, QUARTER, 2, false);
+    assert_eq!(decide(&mut book, "web=uu", "west"), []);
+    let id = finish(&mut book);
+    book.log(vec![worse(id)]);
+    book.carry_out("web=uu");
+    book.pass(secs(120));
+    east_fails(&mut book, QUARTER, 2, false);
+    assert_eq!(decision(&book), Decision::Ask);
 }
 
 #[test]

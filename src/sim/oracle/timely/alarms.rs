@@ -176,7 +176,7 @@ impl Subject<'_> {
 
     pub(super) fn owed_alarms(&self, duties: &mut Duties) {
         use AlarmKind::{
-            Agent, Ask, Database, Failover, Held, PathBroken, Standby, Stuck, UsersFail,
+            Agent, Answers, Ask, Database, Failover, Held, PathBroken, Standby, Stuck, UsersFail,
         };
         let (name, troubles, active) = (self.name, self.troubles, self.active);
         self.alarms_of_policy(duties);
@@ -227,7 +227,11 @@ impl Subject<'_> {
             && is_settled
             && troubles.has(Trouble::GatewayPath(active, PathState::Blocked))
         {
-            owe(&[PathBroken, Held, UsersFail], seconds(10), "a gateway cannot reach that plane");
+            owe(
+                &[PathBroken, Held, UsersFail, Answers],
+                seconds(10),
+                "a gateway cannot reach that plane",
+            );
         }
         if self.has_gateways()
             && is_settled
@@ -239,7 +243,10 @@ impl Subject<'_> {
             owe(&kinds, seconds(35), "a gateway cannot reach its standby");
         }
         if self.fails_users_plainly() {
-            owe(&[UsersFail], seconds(15), "a third of the requests fail");
+            owe(&[UsersFail, Answers], seconds(17), "a third of the requests fail");
+        }
+        if self.fails_writes_plainly() {
+            owe(&[UsersFail], seconds(25), "a tenth of the requests are writes that fail");
         }
         let Some((database, settings)) = self.review.database.zip(self.settings.database.as_ref())
         else {

@@ -1,11 +1,8 @@
 //! The readiness checks of a group that acts on what its users get.
 
-use biplane_model::reasons;
-
 use super::super::finding::{Finding, ReadinessTopic};
 use super::{Inspector, Subject};
 use crate::experiment::limits::WITNESSES;
-use crate::ledger::SetbackKind;
 
 impl Inspector<'_> {
     /// Names what keeps `max_errors` or `when_slow` from ever acting.
@@ -33,11 +30,8 @@ impl Inspector<'_> {
                 Finding::ok(ReadinessTopic::Gateway, text)
             });
         }
-        if let Some((trial, setback)) = self.survey.ledger.standing_setback(name)
-            && trial.to == *group.standby
-            && matches!(setback.kind, SetbackKind::Worse | SetbackKind::NoBetter)
-        {
-            let text = reasons::trial_not_repeated(&trial.to, &setback.at.wall, &setback.why);
+        let is_standby = self.survey.ledger.trial(name).is_some_and(|it| it.to == *group.standby);
+        if let Some(text) = self.survey.ledger.unhelpful_trial(name).filter(|_| is_standby) {
             let advice = "repair PLANE, and test it with a few users: `biplane shift start GROUP --steps 1 --trial`";
             findings.push(Finding::unproven(ReadinessTopic::Users, text, advice));
         }
