@@ -294,6 +294,7 @@ part package $CAMPAIGNS timed 'build tools' tests/campaign package --quick "$bip
 part fence-points $CAMPAIGNS alone 'build-campaigns tools' tests/campaign fence-points 4
 part differential $CAMPAIGNS alone 'build tools' tests/campaign differential --binary "$biplane"
 part users $CAMPAIGNS alone 'build tools' tests/campaign users errors slow calm --rounds 1 --seconds 120 --binary "$biplane"
+part programs $CAMPAIGNS alone 'build tools' tests/campaign users programs --binary "$biplane"
 part slowdowns $CAMPAIGNS alone 'build tools' tests/campaign slowdowns 2 20 --binary "$biplane"
 part mediawiki $CAMPAIGNS alone 'build tools' tests/campaign production mediawiki --moves 4 --binary "$biplane"
 part gitea-hooks $CAMPAIGNS alone 'build tools' tests/campaign production gitea hooks --binary "$biplane"

@@ -3,6 +3,7 @@
 errors: the active plane fails all requests, or a fifth of them. It must be left. Then the new plane fails, and must be left too.
 slow:   the active plane becomes three times slower. It must be left.
 calm:   troubles for which a move would not help. No route may change.
+programs: Gitea, nginx and a gRPC server fail in parts. Users must end on the better plane, and robots must move no one.
 """
 
 import argparse
@@ -67,7 +68,7 @@ def summary(times):
 
 
 def errors(new_lab, rounds):
-    """Each round has its own cluster: a fault soon after a move can fail that trial, and Biplane does not repeat a failed trial."""
+    """Each round has its own cluster: a fault soon after a move can fail that trial, and the next one then waits for a minute."""
     for on_east, goal, on_west in ((100, 5, 20), (20, 15, 100)):
         away, back = [], []
         for _ in range(rounds):
@@ -114,7 +115,7 @@ def calm(lab, seconds):
 
 def main():
     parser = argparse.ArgumentParser(prog="tests/campaign users", description=__doc__, formatter_class=argparse.RawTextHelpFormatter)
-    parser.add_argument("parts", nargs="+", choices=("errors", "slow", "calm"))
+    parser.add_argument("parts", nargs="+", choices=("errors", "slow", "calm", "programs"))
     parser.add_argument("--rounds", type=int, default=10, help="of each kind of errors")
     parser.add_argument("--seconds", type=int, default=3600, help="of the calm")
     parser.add_argument("--window", type=int, help="seconds of the comparison's window, to learn sooner")
@@ -126,6 +127,13 @@ def main():
     for part in given.parts:
         if part == "errors":
             errors(new_lab, given.rounds)
+            continue
+        if part == "programs":
+            # Only this part needs gRPC.
+            import programs
+
+            with directory_kept_on_failure("users") as directory, Processes(directory) as processes:
+                programs.prove(processes, binary)
             continue
         with new_lab() as lab:
             if part == "slow":
