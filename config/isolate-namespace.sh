@@ -2,7 +2,7 @@
 # Makes the cut of an isolation drill in a Kubernetes namespace, with a NetworkPolicy. It needs kubectl and jq. In agent.toml:
 #
 #   [isolation]
-#   hook = ["/usr/lib/biplane/isolate-namespace.sh", "/etc/biplane/kubeconfig", "shop"]
+#   hook = ["/usr/share/biplane/isolate-namespace.sh", "/etc/biplane/kubeconfig", "shop"]
 #
 # The policy belongs to a Job that has no pod and ends after BIPLANE_SECONDS. Kubernetes then deletes both, so the cut ends even if
 # the agent is gone. The kubeconfig's user needs to create jobs, and to get, list, create, patch and delete networkpolicies.

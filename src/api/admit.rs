@@ -181,7 +181,15 @@ async fn enter(
         )
     })?;
     if let Allowed::DryRun { otherwise, bytes } = allowed {
-        let body = read_body(std::mem::take(request.body_mut()), bytes, state.limits.body).await?;
+        let body = read_body(std::mem::take(request.body_mut()), bytes, state.limits.body).await;
+        let body = body.map_err(|problem| match problem.status == 413 {
+            true => {
+                let why =
+                    format!("only an admin can compare a configuration of more than {bytes} bytes");
+                Problem::new(ProblemKind::TooLarge, why, "use a token with the role `admin`")
+            }
+            false => problem,
+        })?;
         if !serde_json::from_slice::<DryRun>(&body).is_ok_and(|body| body.dry_run) {
             return Err(otherwise);
         }

@@ -1,12 +1,9 @@
 //! The limits of a token or login: it may give a command only if it covers every group that the
 //! command can move, hold or take a protection from.
 
-use std::collections::BTreeSet;
-
-use biplane_kernel::controller::{Action, SwitchRequest};
-use biplane_kernel::drill::DrillKind;
-use biplane_kernel::ledger::{AlarmKind, Ledger, TokenChange};
-use biplane_model::{AlarmId, AskId, GroupName, Principal, RuleName};
+use biplane_kernel::controller::Action;
+use biplane_kernel::ledger::{Affected, Effect, EffectKind, Ledger, TokenChange};
+use biplane_model::{GroupName, Principal};
 
 use super::ApiState;
 use super::command::local_view;
@@ -74,123 +71,35 @@ struct Scope<'a> {
 }
 
 impl Scope<'_> {
-    /// There is no default, so a new action does not compile until it states what it affects.
     fn check(&self, action: &Action) -> Result<(), Problem> {
-        let ledger = self.ledger;
         match action {
-            Action::Read | Action::Look | Action::Explain(_) => Ok(()),
             // A limit does not keep a person from ending their own logins.
             Action::Token { name, change: TokenChange::Revoke {} }
                 if *name == self.principal.name =>
             {
                 Ok(())
             }
-
-            Action::Switch(SwitchRequest { group, overrides, .. }) => self.moves(group, overrides),
-            Action::Drill(drill) if drill.kind == DrillKind::Controllers => {
-                Err(self.refusal("this drill changes the leader of the whole cluster"))
-            }
-            Action::Drill(drill) => self.moves(&drill.group, &drill.overrides),
-            Action::Shift(shift) => self.moves(&shift.group, &BTreeSet::new()),
-            Action::Answer { ask, approve, .. } => self.answer(*ask, *approve),
-            Action::Acknowledge { alarm, .. } => self.alarm(*alarm),
-
-            // These steer a move that has been authorized already.
-            Action::Intervene { switchover: id, .. } => {
-                let unknown = || no_such("switchover", &id.to_string(), "/v1/switchovers");
-                self.group(&ledger.switchovers().get(id).ok_or_else(unknown)?.group)
-            }
-            Action::Steer { shift: id, .. } => {
-                let unknown = || no_such("shift", &id.to_string(), "/v1/shifts");
-                self.group(&ledger.shifts().kept.get(id).ok_or_else(unknown)?.group)
-            }
-            Action::AbortDrill { drill: id, .. } if ledger.site_drills().contains_key(id) => {
-                self.all()
-            }
-            Action::AbortDrill { drill: id, .. } => {
-                let unknown = || no_such("drill", &id.to_string(), "/v1/drills");
-                self.group(&ledger.drills().kept.get(id).ok_or_else(unknown)?.group)
-            }
-
-            Action::Freeze { groups, .. } if groups.is_empty() => self.all(),
-            Action::Freeze { groups, on: true, .. } => {
-                groups.iter().try_for_each(|it| self.with_followers(it, "be held with it"))
-            }
-            Action::Freeze { groups, .. } => self.groups(groups),
-            Action::Certify { group, .. }
-            | Action::Rejoin { group, .. }
-            | Action::Order { group, .. }
-            | Action::Database { group, .. } => self.group(group),
-            Action::Register { groups, .. } => self.groups(groups),
-            Action::Renew(renewals) => self.groups(renewals.iter().map(|it| &it.group)),
-            Action::Started { acts, unwell, processes, .. } => {
-                self.groups(acts.keys().chain(unwell.keys()).chain(processes.keys()))
-            }
-            Action::Return { fences, resigns, .. } => self.groups(fences.keys().chain(resigns)),
-
-            // A dry run shows nothing that a viewer cannot read.
-            Action::Configure(request) if request.dry_run => Ok(()),
-            Action::Configure(_)
-            | Action::Token { .. }
-            | Action::Members { .. }
-            | Action::FinishUpgrade { .. }
-            | Action::Drain { .. }
-            | Action::Evacuate { .. }
-            | Action::EvacuateWatching { .. }
-            | Action::AbortEvacuation { .. }
-            | Action::ReturnEvacuation { .. }
-            | Action::SiteDrill(_)
-            | Action::RemoveGateway { .. }
-            | Action::RemoveHolder { .. } => self.all(),
+            _ => action.effects(self.ledger).iter().try_for_each(|it| self.covers(it)),
         }
     }
 
-    /// A move takes the group's followers along, and an overridden rule stops protecting its groups.
-    fn moves(&self, group: &GroupName, overrides: &BTreeSet<RuleName>) -> Result<(), Problem> {
-        // In an outage the followers need the move too, and their owners may be asleep.
-        if self.ledger.has_outage(group) {
-            self.group(group)?;
-        } else {
-            self.with_followers(group, "move with it")?;
-        }
-        let is_other = |it: &&GroupName| !self.principal.reaches(it);
-        let rules = self.ledger.config().into_iter().flat_map(|config| &config.rules);
-        for (name, rule) in rules.filter(|(name, _)| overrides.contains(*name)) {
-            if let Some(other) =
-                rule.of.iter().chain(rule.first().into_iter().flatten()).find(is_other)
-            {
-                return Err(self.refusal(&format!("the rule `{name}` also covers group `{other}`")));
+    fn covers(&self, Effect { kind, on }: &Effect) -> Result<(), Problem> {
+        let (group, why) = match on {
+            Affected::AllGroups => return self.all(),
+            Affected::Receiver(name) => return self.receiver(name),
+            Affected::Missing { record, id } => {
+                return Err(no_such(record, id, &format!("/v1/{record}s")));
             }
-        }
-        Ok(())
-    }
-
-    fn with_followers(&self, group: &GroupName, effect: &str) -> Result<(), Problem> {
-        self.group(group)?;
-        let other = self.ledger.followers_of(group).find(|it| !self.principal.reaches(it));
-        other.map_or(Ok(()), |other| {
-            Err(self.refusal(&format!("group `{other}` follows `{group}`, and would {effect}")))
-        })
-    }
-
-    /// The approver of a proposed switchover needs the same rights as its author.
-    fn answer(&self, id: AskId, approves: bool) -> Result<(), Problem> {
-        let unknown = || no_such("ask", &id.to_string(), "/v1/asks");
-        let ask = self.ledger.asks().get(&id).ok_or_else(unknown)?;
-        match ask.proposes.as_ref().filter(|_| approves) {
-            Some(proposal) => self.moves(&ask.group, &proposal.switch.overrides),
-            None => self.group(&ask.group),
-        }
-    }
-
-    fn alarm(&self, id: AlarmId) -> Result<(), Problem> {
-        let unknown = || no_such("alarm", &id.to_string(), "/v1/alarms");
-        let condition = &self.ledger.alarms_kept().open.get(&id).ok_or_else(unknown)?.condition;
-        match condition.owning_group() {
-            Some(group) => self.group(group),
-            None if condition.kind == AlarmKind::Notify => self.receiver(&condition.subject),
-            None => Err(self.refusal("this alarm is not about a group")),
-        }
+            Affected::Group(group) => (group, format!("group `{group}` is not one of them")),
+            Affected::Follower { group, leader } => {
+                let fate = if *kind == EffectKind::Moves { "move" } else { "be held" };
+                (group, format!("group `{group}` follows `{leader}`, and would {fate} with it"))
+            }
+            Affected::UnderRule { group, rule } => {
+                (group, format!("the rule `{rule}` also covers group `{group}`"))
+            }
+        };
+        if self.principal.reaches(group) { Ok(()) } else { Err(self.refusal(&why)) }
     }
 
     fn receiver(&self, name: &str) -> Result<(), Problem> {
@@ -206,17 +115,6 @@ impl Scope<'_> {
         served.find(|it| !self.principal.reaches(it)).map_or(Ok(()), |other| {
             Err(self.refusal(&format!("the receiver `{name}` also serves group `{other}`")))
         })
-    }
-
-    fn group(&self, group: &GroupName) -> Result<(), Problem> {
-        if self.principal.reaches(group) {
-            return Ok(());
-        }
-        Err(self.refusal(&format!("group `{group}` is not one of them")))
-    }
-
-    fn groups<'g>(&self, groups: impl IntoIterator<Item = &'g GroupName>) -> Result<(), Problem> {
-        groups.into_iter().try_for_each(|group| self.group(group))
     }
 
     fn all(&self) -> Result<(), Problem> {

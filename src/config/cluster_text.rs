@@ -2,12 +2,13 @@
 
 use std::path::Path;
 
+use biplane_kernel::ledger::Cluster;
 use toml::de::{DeTable, DeValue};
 
 use crate::cluster::{self, Checked};
-use crate::directory::{Directory, is_shared};
+use crate::directory::{Directory, is_shared, reach};
 use crate::fault::{Fault, Faults};
-use crate::origins::{BANNER, Origins};
+use crate::origins::{BANNER, Origin, Origins};
 use crate::text::{ReadError, read_text};
 use crate::{key_in_use, line_of, syntax};
 
@@ -59,7 +60,13 @@ impl ClusterText {
         for warning in checked.warnings.iter_mut().chain(&mut checked.notes) {
             *warning = places.before(warning);
         }
+        checked.warnings.extend(reach::warnings(&checked.cluster, &places));
         Ok(checked)
+    }
+
+    /// Returns those warnings of `parse` that are about a team's file which reaches beyond its team.
+    pub fn beyond_teams(&self, cluster: &Cluster) -> Vec<String> {
+        reach::warnings(cluster, &self.places())
     }
 
     /// Returns `FILE:LINE` for the value at a key path, or only the name if there is no such value.
@@ -81,7 +88,7 @@ impl ClusterText {
 
     fn at_line(&self, line: usize) -> String {
         match self.origins.of_line(line) {
-            Some(origin) => format!("{}:{}", origin.file, origin.line),
+            Some(origin) => origin.to_string(),
             None => format!("{}:{line}", self.name),
         }
     }
@@ -125,6 +132,25 @@ impl Places<'_> {
         }
         let start = found?;
         Some(self.source.at_line(1 + self.breaks.partition_point(|at| *at < start)))
+    }
+
+    /// Returns where a table or key is written. Several files may add to a shared table or a list.
+    pub(crate) fn written(&self, keys: &[&str]) -> Vec<Origin<'_>> {
+        let Some((last, outer)) = keys.split_last() else { return Vec::new() };
+        let table =
+            outer.iter().try_fold(&self.top, |table, key| table.get(*key)?.get_ref().as_table());
+        let Some((key, value)) = table.and_then(|it| it.get_key_value(*last)) else {
+            return Vec::new();
+        };
+        let starts: Vec<usize> = match value.get_ref() {
+            DeValue::Table(inner) if is_shared(keys) => {
+                inner.keys().map(|it| it.span().start).collect()
+            }
+            DeValue::Array(items) => items.iter().map(|it| it.span().start).collect(),
+            _ => vec![key.span().start],
+        };
+        let line = |start: usize| 1 + self.breaks.partition_point(|at| *at < start);
+        starts.into_iter().filter_map(|it| self.source.origins.of_line(line(it))).collect()
     }
 
     /// Like [`Self::of`], for a dotted key such as `zones."shop.example".ttl`.

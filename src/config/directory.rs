@@ -3,6 +3,7 @@
 mod claims;
 mod join;
 mod part;
+pub(crate) mod reach;
 
 use std::collections::BTreeSet;
 use std::fs;
@@ -100,6 +101,65 @@ impl Directory {
             _ => heads == 1 && this.parts.len() > 1,
         };
         (is_part && this.count(Contents::OfProcess) == 0).then_some(this)
+    }
+
+    /// Explains why `around` finds no directory for a file that is not a whole cluster file.
+    pub fn why_apart(file: &Path, text: &str) -> Option<ReadError> {
+        let is_empty = text.trim_start_matches('\u{feff}').trim().is_empty();
+        if Contents::of(text) != Contents::Tables && !is_empty {
+            return None;
+        }
+        let parent = file.parent()?;
+        let this = match Self::read(parent) {
+            Ok(this) => this,
+            Err(error) => return Some(error).filter(|_| !is_empty),
+        };
+        if this.count(Contents::Head) == 0 {
+            let above = Self::read(&or_current(parent).join("..")).ok()?;
+            let what = "is in a subdirectory of the cluster's files, which Biplane skips";
+            return (above.count(Contents::Head) == 1)
+                .then(|| ReadError::of(file, what, "move it up beside them"));
+        }
+        if is_empty {
+            return Some(ReadError::of(file, "is empty", "write its tables into it, or delete it"));
+        }
+        if this.part_named(file).is_none() {
+            let what = "is skipped, because its name begins with a dot or does not end in `.toml`";
+            return Some(ReadError::of(file, what, "rename it"));
+        }
+        let other = this.parts.iter().find(|it| it.contents == Contents::OfProcess)?;
+        let what = format!(
+            "cannot be joined with the cluster's files, because {} beside it is the file of a process or client",
+            other.name
+        );
+        Some(ReadError::of(file, &what, "move that file out of the directory"))
+    }
+
+    /// Says which files of a directory count, and which were skipped although they look like parts.
+    pub fn inventory(dir: &Path) -> Vec<String> {
+        let Ok(this) = Self::read(dir) else { return Vec::new() };
+        let named = this.parts.iter().map(|it| match it.text.trim() {
+            "" => format!("{} (empty)", it.name),
+            _ => it.name.clone(),
+        });
+        let mut notes = vec![format!("read {}", Vec::from_iter(named).join(", "))];
+        let entries = fs::read_dir(or_current(dir)).into_iter().flatten().flatten();
+        let mut skipped = Vec::from_iter(entries.filter_map(|entry| {
+            let (name, path) = (entry.file_name().to_string_lossy().into_owned(), entry.path());
+            let why = if name.starts_with('.') || this.part_named(&path).is_some() {
+                return None;
+            } else if path.is_dir() {
+                Self::files(&path).ok()?.first().map(|_| "it is a subdirectory")?
+            } else {
+                name.to_lowercase()
+                    .contains(".toml")
+                    .then_some("its name does not end in `.toml`")?
+            };
+            Some(format!("skipped {name}, because {why}"))
+        }));
+        skipped.sort();
+        notes.extend(skipped);
+        notes
     }
 
     /// Returns whether any file has only tables such as `[groups.NAME]`.

@@ -45,6 +45,12 @@ pub(crate) struct Origin<'a> {
     pub(crate) prefix: &'a str,
 }
 
+impl std::fmt::Display for Origin<'_> {
+    fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+        write!(f, "{}:{}", self.file, self.line)
+    }
+}
+
 /// The pieces of a joined text. Empty for an ordinary file.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub(crate) struct Origins(Arc<[Piece]>);

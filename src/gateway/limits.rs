@@ -99,6 +99,12 @@ pub(crate) const MIRROR_IN_FLIGHT: usize = 64;
 pub(crate) const MIRROR_TIMEOUT: Duration = Duration::from_secs(10);
 /// Like [`MIRROR_TIMEOUT`], during an isolation drill, in which many copies hang.
 pub(crate) const UNDER_CUT_TIMEOUT: Duration = Duration::from_secs(3);
+/// In an isolation drill, a page is slow if it takes this much longer than twice the original. The shortest
+/// timeouts of resolvers and connection attempts last a second.
+pub(crate) const UNDER_CUT_SLOWER: Duration = Duration::from_millis(750);
+/// Maximum number of pages whose copies a gateway counts in an isolation drill. Those without a failure
+/// make room for new ones.
+pub(crate) const UNDER_CUT_PAGES: usize = 4_096;
 /// Maximum number of requests of one priority that wait for a plane's slots. Further ones are shed at
 /// once.
 pub(crate) const QUEUED: usize = 10_000;

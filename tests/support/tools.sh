@@ -31,7 +31,7 @@ PACKAGES=(
     openssh-client openssh-server dpkg-dev ca-certificates pgbackrest pgbouncer libnss3-tools rsync git
 )
 command -v npm >/dev/null || PACKAGES+=(npm)
-[ "${1-}" != --campaigns ] || PACKAGES+=(firefox-esr golang-go default-jdk-headless python3-requests mediawiki php-fpm php-pgsql php-gd php-intl btrfs-progs python3-grpcio)
+[ "${1-}" != --campaigns ] || PACKAGES+=(firefox-esr golang-go default-jdk-headless python3-requests mediawiki php-fpm php-pgsql php-gd php-intl btrfs-progs python3-grpcio ufw firewalld)
 
 debian() {
     # A dry run succeeds without network, and lists each package that is missing.

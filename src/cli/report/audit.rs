@@ -44,7 +44,12 @@ impl Period {
     }
 
     fn covers(self, at: WallTime) -> bool {
-        self.from.is_none_or(|from| from <= at) && self.until.is_none_or(|until| at <= until)
+        self.overlaps(at, Some(at))
+    }
+
+    fn overlaps(self, began: WallTime, ended: Option<WallTime>) -> bool {
+        self.from.zip(ended).is_none_or(|(from, ended)| from <= ended)
+            && self.until.is_none_or(|until| began <= until)
     }
 }
 
@@ -196,7 +201,9 @@ impl Records {
         let dropped = oldest.into_iter().filter_map(|(kind, is_full, at)| {
             Some((kind, at.filter(|at| is_full && is_needed(at))?))
         });
-        let outages = self.outages.iter().filter(|it| period.covers(it.detected.wall));
+        let outages = self.outages.iter().filter(|it| {
+            period.overlaps(it.detected.wall, it.end.as_ref().map(|end| end.when.wall))
+        });
         Report {
             cluster: self.status.cluster.to_string(),
             period,
@@ -239,12 +246,11 @@ impl Records {
                     lost,
                 );
             }
-            for drill in site_drills.iter().filter(|it| !it.asleep.contains(&status.name)) {
-                group.drills.entry(drill.kind.as_str()).or_default().add(
-                    drill.verdict,
-                    None,
-                    std::iter::empty(),
-                );
+            for drill in site_drills {
+                if let Some(verdict) = drill.verdict_for(&status.name) {
+                    let count = group.drills.entry(drill.kind.as_str()).or_default();
+                    count.add(Some(verdict), None, std::iter::empty());
+                }
             }
             let passed: BTreeSet<_> = group
                 .drills
@@ -305,6 +311,9 @@ mod tests {
         let period = Period::of_days(Some(first), Some(last)).unwrap();
         let times = [first.0 - 1, first.0, next.0 - 1, next.0];
         assert_eq!(times.map(|at| period.covers(WallTime(at))), [false, true, true, false]);
+        let before = WallTime(first.0 - 1);
+        let ends = [None, Some(first), Some(before)];
+        assert_eq!(ends.map(|end| period.overlaps(before, end)), [true, true, false]);
         assert!(Period::of_days(Some(last), Some(first)).is_err() && day("1.10.2026").is_err());
     }
 }

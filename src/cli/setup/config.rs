@@ -216,8 +216,16 @@ async fn apply_to(
     let json = context.shared.json;
     // If the configuration is already active, the final line is enough.
     let shown = args.dry_run || (!json && !plan.in_force);
+    let beyond_teams = own.iter().flat_map(|it| &it.beyond_teams);
+    let warnings: String =
+        beyond_teams.clone().map(|it| paragraph(&format!("warning: {it}"))).collect();
+    if json {
+        plan.notes.extend(beyond_teams.cloned());
+    }
     if shown {
-        output(json, &plan, || planned(&plan, &places))?;
+        output(json, &plan, || planned(&plan, &places) + &warnings)?;
+    } else if !warnings.is_empty() {
+        eprint_line(warnings.trim_end());
     }
     let parsed = |text| parse_cluster("cluster.toml", text).ok().map(|checked| checked.cluster);
     let before = active.text.as_deref().and_then(parsed);

@@ -219,7 +219,9 @@ fn findings_alone(path: &Path) -> Result<Findings, ReadError> {
 /// Like `findings_alone`, but a part of a directory is checked together with the other parts.
 fn findings_of(path: &Path) -> Result<Findings, ReadError> {
     if path.is_dir() {
-        return findings_alone(path);
+        let mut found = findings_alone(path)?;
+        found.notes.extend(Directory::inventory(path));
+        return Ok(found);
     }
     let text = read_text(path)?;
     let (alone, contents) = (of_file(path, &text), Contents::of(&text));
@@ -227,7 +229,9 @@ fn findings_of(path: &Path) -> Result<Findings, ReadError> {
     let is_only_team = contents != Contents::Head && kind_of(path, &text) == "cluster";
     let Some(directory) = Directory::around(path).filter(|it| is_only_team || it.has_teams())
     else {
-        return alone.map_err(ReadError::Invalid);
+        return alone.map_err(|faults| {
+            Directory::why_apart(path, &text).unwrap_or(ReadError::Invalid(faults))
+        });
     };
     let dir = directory.path().display().to_string();
     let (mut found, note) = match alone {

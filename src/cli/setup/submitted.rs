@@ -12,6 +12,8 @@ use crate::setup::config_check;
 /// A valid configuration from this machine.
 pub(super) struct Submitted {
     pub(super) source: ClusterText,
+    /// The warnings that the reviewer of a diff must see.
+    pub(super) beyond_teams: Vec<String>,
     /// The directory whose other files are left out, if this may be only its head.
     head_of: Option<Directory>,
 }
@@ -36,6 +38,13 @@ impl Submitted {
             source = directory.joined()?;
             parsed = source.parse();
         }
+        if parsed.is_err()
+            && !path.is_dir()
+            && head_of.is_none()
+            && let Some(cause) = Directory::why_apart(path, source.text())
+        {
+            return Err(cause.into());
+        }
         let checked =
             parsed.map_err(|faults| match head_of.as_ref().filter(|it| it.has_teams()) {
                 Some(directory) => {
@@ -48,10 +57,12 @@ impl Submitted {
                 None => faults.into(),
             })?;
         let idle = config_check::idle_warnings(checked.idle.as_ref());
-        for warning in checked.warnings.into_iter().chain(idle) {
+        let beyond_teams = source.beyond_teams(&checked.cluster);
+        let others = checked.warnings.into_iter().filter(|it| !beyond_teams.contains(it));
+        for warning in others.chain(idle) {
             eprint_line(&format!("warning: {}", printable(&warning)));
         }
-        Ok(Self { source, head_of })
+        Ok(Self { source, beyond_teams, head_of })
     }
 
     /// Returns the error for removing `groups`, if this may be one file of a directory. `active` is the

@@ -16,8 +16,27 @@ const EDGES_SHOWN = 200;
 export const siteDrills = () => read("/v1/site-drills", { every: 2000 });
 
 const title = ({ kind, plane }) => `${kind === "site" ? "Site" : "Isolation"} drill of ${plane}`;
-const sentences = ({ findings = [], why }) => (findings.length > 0 ? findings.map(it => it.text) : [why].filter(Boolean));
-const result = ({ ended, verdict }) => (!ended ? moving("running") : verdict === "succeeded" ? good(verdict) : bad(verdict));
+const testedPages = ({ pages = {} }) => Object.entries(pages).flatMap(([group, all]) =>
+  Object.keys(all).filter(path => all[path].result === "works").map(path => `${path} (${group})`));
+/** The text of a record lists at most this many pages. */
+const PAGES_SHOWN = 20;
+
+function sentences(drill) {
+  const { findings = [], why, verdict, ended, groups, extent, not_tested: gaps } = drill;
+  const pages = verdict === "succeeded" ? testedPages(drill) : [];
+  const more = pages.length > PAGES_SHOWN ? ` and ${pages.length - PAGES_SHOWN} more` : "";
+  const scope = [
+    groups && `Groups: ${groups.join(", ")}`, extent && `Cut off: ${extent.networks.join(", ")}`,
+    pages.length > 0 && `Pages tested: ${pages.slice(0, PAGES_SHOWN).join(", ")}${more}`, gaps && `Not tested: ${gaps.join("; ")}`,
+  ];
+  return [...(findings.length > 0 ? findings.slice(0, 10).map(it => it.text) : [why]), ...(ended && verdict !== "refused" ? scope : [])].filter(Boolean);
+}
+
+function result(drill) {
+  if (!drill.ended) return moving("running");
+  if (drill.verdict !== "succeeded") return bad(drill.verdict);
+  return drill.kind === "isolation" && testedPages(drill).length === 0 ? h("b.warn", "not verified") : good("succeeded");
+}
 
 export function siteDrillCard(drill) {
   const { id, kind, plane, home, state, by, cut, ended } = drill;
@@ -34,7 +53,7 @@ export function siteDrillCard(drill) {
 export function siteDrillResults(drills) {
   return section("Drills of a whole plane",
     table(["When", "What", "Result", "Details"], drills.slice(0, 10), it => it.id, it => [
-      moment(it.began.wall), `${title(it)}, by ${it.by}`, result(it), sentences(it).slice(0, 10).map(text => h("p", prose(stop(text)))),
+      moment(it.began.wall), `${title(it)}, by ${it.by}`, result(it), sentences(it).map(text => h("p", prose(stop(text)))),
     ], "No plane has been tested as a whole."),
     h("p.small.soft", prose("`biplane drill isolate` tests the standby alone, and `biplane drill site` with all users.")));
 }

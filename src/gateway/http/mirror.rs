@@ -12,6 +12,7 @@ use tokio::sync::{OwnedSemaphorePermit, Semaphore};
 use tokio::time::Instant;
 
 use super::attempt::Exchange;
+use super::paths;
 use super::request::{Kind, Outgoing};
 use super::rules::PathPrefix;
 use super::settings::MirrorSettings;
@@ -19,6 +20,7 @@ use super::standby::MARK;
 use crate::lane::RequestOutcome;
 use crate::limits;
 use crate::mirrored::Pair;
+use crate::under_cut::{Need, PageKey};
 
 /// The mirroring of one route on one listener.
 pub(super) struct Mirror {
@@ -80,12 +82,16 @@ impl Mirror {
     }
 
     /// Returns a slot for a copy, unless the rate or the number in flight is at its limit.
-    fn admit(&self, now: Instant) -> Option<OwnedSemaphorePermit> {
+    fn admit(&self, need: Need) -> Option<OwnedSemaphorePermit> {
         const SECOND: Duration = Duration::from_secs(1);
         let slot = Arc::clone(&self.in_flight).try_acquire_owned().ok()?;
         let mut paid_until = self.paid_until.lock().unwrap_or_else(PoisonError::into_inner);
-        let next = (*paid_until).max(now) + SECOND / self.settings.per_second.max(1);
-        (next <= now + SECOND).then(|| {
+        let now = Instant::now();
+        let begins = (*paid_until).max(now);
+        let next = begins + SECOND / self.settings.per_second.max(1);
+        // Spare copies leave half of the burst to urgent ones.
+        let fits = next <= now + SECOND && (need == Need::Urgent || begins < now + SECOND / 2);
+        fits.then(|| {
             *paid_until = next;
             slot
         })
@@ -134,23 +140,9 @@ impl Exchange<'_> {
         // Every request is named, so that a page's visitors are known before its first copy.
         let (shared, visitor) = (session.shared(), request.user.visitor(&request.headers, session));
         let page = shared.path_names.name(request.path.path(), visitor);
-        if self.is_picked(mirror, active, &page)
-            && let Some(copy) = self.mirrored(mirror, active, page)
-        {
+        if let Some(copy) = self.mirrored(mirror, active, page) {
             shared.upstreams.tasks.spawn(copy);
         }
-    }
-
-    /// An isolation drill needs a few copies of every page that works, and no others.
-    fn is_picked(&self, mirror: &Mirror, active: RequestOutcome, page: &str) -> bool {
-        let Some(isolation) = self.entry.isolation else {
-            return mirror.sample.picks(mirror.settings.percent);
-        };
-        let copies = &self.session.shared().under_cut;
-        matches!(active, RequestOutcome::Status(..400, _))
-            && isolation
-                .round
-                .is_some_and(|it| copies.is_due(it, &self.entry.group, page, Instant::now()))
     }
 
     /// Returns the task that sends a copy, and records how its outcome compares with `active`.
@@ -158,14 +150,36 @@ impl Exchange<'_> {
         &self,
         mirror: &Mirror,
         active: RequestOutcome,
-        page: String,
+        mut page: String,
     ) -> Option<impl Future<Output = ()> + use<>> {
-        let (shared, entry) = (Arc::clone(self.session.shared()), Arc::clone(self.entry));
-        let (route, standby) = (self.backend.route.name.clone(), idle_plane(&entry)?.clone());
-        let Some(slot) = mirror.admit(Instant::now()) else {
-            count(&route, &standby, "skipped");
-            return None;
+        let (route, standby) = (&self.backend.route.name, idle_plane(self.entry)?);
+        let admit = |need| {
+            let slot = mirror.admit(need);
+            if slot.is_none() {
+                count(route, standby, "skipped");
+            }
+            slot
         };
+        let (shared, path) = (self.session.shared(), self.request.path.path());
+        let (slot, drilled) = match self.entry.isolation {
+            None if mirror.sample.picks(mirror.settings.percent) => (admit(Need::Urgent)?, None),
+            // An isolation drill needs a few copies of every page that works, and no others.
+            Some(isolation) if matches!(active, RequestOutcome::Status(..400, _)) => {
+                let round = isolation.round?;
+                let key =
+                    PageKey { group: self.entry.group.clone(), path: shared.path_names.hash(path) };
+                if paths::is_deep(path) && !page.ends_with('*') {
+                    page.push_str("/*");
+                }
+                (
+                    shared.under_cut.slot_for(round, &key, &page, Instant::now(), admit)?,
+                    Some((round, key)),
+                )
+            }
+            _ => return None,
+        };
+        let (shared, entry) = (Arc::clone(shared), Arc::clone(self.entry));
+        let (route, standby) = (route.clone(), standby.clone());
         // A page that is slow on the active plane may be slow on the standby too.
         let grace = if entry.isolation.is_some() {
             limits::UNDER_CUT_TIMEOUT
@@ -174,7 +188,7 @@ impl Exchange<'_> {
         };
         let turn = mirror.turn.fetch_add(1, Ordering::Relaxed);
         let copy = self.copy_for(&standby, turn, grace + 2 * active.wait().unwrap_or_default())?;
-        let mut paths = vec![mirror.listed(self.request.path.path())?.to_string(), page];
+        let mut paths = vec![mirror.listed(path)?.to_string(), page];
         paths.dedup();
         Some(async move {
             let _slot = slot;
@@ -190,8 +204,8 @@ impl Exchange<'_> {
             }
             let pair = Pair { active, standby: outcome };
             count(&route, &standby, pair.agreement().label());
-            match entry.isolation.and_then(|it| it.round).zip(paths.last()) {
-                Some((round, page)) => shared.under_cut.record(round, &entry.group, page, pair),
+            match drilled {
+                Some((round, key)) => shared.under_cut.record(round, &key, pair),
                 None => shared.mirrored.record(&entry, &standby, &paths, pair),
             }
         })

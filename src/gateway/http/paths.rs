@@ -17,6 +17,15 @@ const DEFENCES: u8 = 8;
 
 /// Returns the first segments of a path, with `*` for ids.
 pub(super) fn segments_of(path: &str) -> impl Iterator<Item = &str> {
+    all_segments(path).take(SEGMENTS)
+}
+
+/// Returns whether a path goes on after those segments.
+pub(super) fn is_deep(path: &str) -> bool {
+    all_segments(path).nth(SEGMENTS).is_some()
+}
+
+fn all_segments(path: &str) -> impl Iterator<Item = &str> {
     let is_id = |segment: &str| {
         let digits = segment.bytes().filter(u8::is_ascii_digit).count();
         segment.len() > SEGMENT_BYTES
@@ -24,7 +33,7 @@ pub(super) fn segments_of(path: &str) -> impl Iterator<Item = &str> {
             || digits == segment.len()
             || segment.contains(['@', '%', ';'])
     };
-    let segments = path.split('/').filter(|segment| !segment.is_empty()).take(SEGMENTS);
+    let segments = path.split('/').filter(|segment| !segment.is_empty());
     segments.map(move |it| if is_id(it) { "*" } else { it })
 }
 
@@ -71,6 +80,11 @@ pub(crate) struct PathNames {
 }
 
 impl PathNames {
+    /// Returns a hash of a whole path, without its ids.
+    pub(super) fn hash(&self, path: &str) -> u64 {
+        self.keys.hash_one(Vec::from_iter(all_segments(path)))
+    }
+
     /// Records a request. Returns the name of its path, which ends in `*` where it becomes private.
     pub(super) fn name(&self, path: &str, visitor: Visitor) -> String {
         let mut prefixes = self.prefixes.lock().unwrap_or_else(PoisonError::into_inner);

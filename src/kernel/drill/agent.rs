@@ -6,7 +6,7 @@ use std::net::IpAddr;
 use biplane_model::{CutRound, HolderName, Network, PlaneName};
 use serde::{Deserialize, Serialize};
 
-use super::cut::{Crossing, Cut, Exception};
+use super::cut::{AddressFamily, Crossing, Cut, Exception};
 
 /// A crossing that an agent has seen.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -39,6 +39,12 @@ pub struct CrossingReport {
     /// The round whose cut is in force.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub round: Option<CutRound>,
+    /// The families in which the agent has seen this drill's cut drop a real server's reply.
+    #[serde(default, skip_serializing_if = "BTreeSet::is_empty")]
+    pub proved: BTreeSet<AddressFamily>,
+    /// How full the host's conntrack table is, if it is nearly full.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub conntrack_percent: Option<u8>,
     /// Why the agent cannot make a cut.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub fault: Option<String>,

@@ -1,5 +1,6 @@
 //! The connections that cross from one plane to the other, and the cut that stops them in a drill.
 
+use std::collections::BTreeSet;
 use std::fmt;
 use std::net::{IpAddr, SocketAddr};
 use std::str::FromStr;
@@ -17,6 +18,34 @@ named! {
         /// UDP.
         Udp = "udp",
     }
+}
+
+named! {
+    /// The version of IP.
+    #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+    #[cfg_attr(feature = "schemas", derive(schemars::JsonSchema))]
+    pub enum AddressFamily {
+        /// IPv4.
+        V4 = "IPv4",
+        /// IPv6.
+        V6 = "IPv6",
+    }
+}
+
+impl AddressFamily {
+    pub const fn of(address: IpAddr) -> Self {
+        if address.is_ipv4() { Self::V4 } else { Self::V6 }
+    }
+}
+
+/// What the agents have cut off.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schemas", derive(schemars::JsonSchema))]
+pub struct CutExtent {
+    /// The addresses of the other plane.
+    pub networks: BTreeSet<Network>,
+    /// The families in which every agent has seen its cut drop a real server's reply.
+    pub proved: BTreeSet<AddressFamily>,
 }
 
 /// A server of one plane to which a host of the other plane connects.
@@ -69,6 +98,14 @@ pub struct Exception {
 impl Exception {
     pub fn of(address: IpAddr, port: u16) -> Self {
         Self { network: address.into(), port: Some(port) }
+    }
+
+    /// Returns the server, if the exception is for exactly one.
+    pub fn server(&self) -> Option<SocketAddr> {
+        let (address, _) = self.network.parts();
+        self.port
+            .filter(|_| self.network == Network::from(address))
+            .map(|port| (address, port).into())
     }
 
     pub fn covers(&self, server: SocketAddr) -> bool {
@@ -144,6 +181,9 @@ pub struct PageCopies {
     /// The status of the last failure. Absent if it had no response.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub status: Option<u16>,
+    /// The milliseconds that a copy took, if the last failure was only a late response.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub slow_ms: Option<u64>,
 }
 
 /// A gateway's copies in one round.
@@ -169,6 +209,11 @@ pub enum PageResult {
         #[serde(default, skip_serializing_if = "Option::is_none")]
         status: Option<u16>,
     },
+    /// The plane serves the page, but takes much longer than the active one.
+    Slow {
+        /// The time that a copy took.
+        took_ms: u64,
+    },
     /// A few copies failed.
     Doubtful,
     /// There were too few copies.
@@ -177,7 +222,7 @@ pub enum PageResult {
 
 impl PageResult {
     pub const fn fails(self) -> bool {
-        matches!(self, Self::Fails { .. })
+        matches!(self, Self::Fails { .. } | Self::Slow { .. })
     }
 }
 
@@ -185,12 +230,20 @@ impl PageCopies {
     /// A page works after this many copies in a row were served.
     pub const ENOUGH: u32 = 3;
 
-    /// Adds the counts of another gateway.
-    pub fn add(&mut self, other: &Self) {
-        self.served = self.served.saturating_add(other.served);
-        self.failed = self.failed.saturating_add(other.failed);
-        self.in_a_row = self.in_a_row.saturating_add(other.in_a_row);
-        self.status = self.status.or(other.status);
+    /// Joins the counts of several gateways, or of several pages with one name. The copies of one that
+    /// works must not hide those of one that does not.
+    pub fn together(parts: &[Self]) -> Self {
+        let sum = parts.iter().fold(Self::default(), |sum, it| Self {
+            served: sum.served.saturating_add(it.served),
+            failed: sum.failed.saturating_add(it.failed),
+            in_a_row: sum.in_a_row.saturating_add(it.in_a_row),
+            status: sum.status.or(it.status),
+            slow_ms: sum.slow_ms.or(it.slow_ms),
+        });
+        let fails = |it: &Self| it.result(CutScope::All).fails();
+        let troubled = parts.iter().filter(|it| fails(it) || (it.failed > 0 && it.in_a_row == 0));
+        let worst = troubled.max_by_key(|it| (fails(it), it.failed));
+        worst.copied().filter(|it| fails(it) || !fails(&sum)).unwrap_or(sum)
     }
 
     /// Judges the page. It may fail for a moment after a cut has ended.
@@ -200,7 +253,8 @@ impl PageCopies {
         if self.in_a_row >= Self::ENOUGH && rarely_fails {
             PageResult::Works
         } else if failed >= 2 && (failed * 3 >= served || (failed >= 3 && self.in_a_row == 0)) {
-            PageResult::Fails { status: self.status }
+            let fails = PageResult::Fails { status: self.status };
+            self.slow_ms.map_or(fails, |took_ms| PageResult::Slow { took_ms })
         } else if failed > 0 {
             PageResult::Doubtful
         } else {
@@ -233,6 +287,24 @@ mod tests {
     }
 
     #[test]
+    fn busy_page_that_works_does_not_hide_its_neighbour() {
+        let copies = |[served, failed, in_a_row]: [u32; 3]| PageCopies {
+            served,
+            failed,
+            in_a_row,
+            ..PageCopies::default()
+        };
+        let result = |parts: &[[u32; 3]]| {
+            let parts = Vec::from_iter(parts.iter().copied().map(copies));
+            PageCopies::together(&parts).result(CutScope::All)
+        };
+        assert!(result(&[[500, 0, 500], [0, 2, 0]]).fails());
+        assert_eq!(result(&[[500, 0, 500], [0, 1, 0]]), PageResult::Doubtful);
+        assert!(result(&[[0, 1, 0]; 2]).fails());
+        assert_eq!(result(&[[1, 0, 1]; 3]), PageResult::Works);
+    }
+
+    #[test]
     fn page_counts_as_tested_only_with_enough_copies_and_hardly_a_failure() {
         let fails = PageResult::Fails { status: None };
         for ([served, failed, in_a_row], expected) in [
@@ -246,10 +318,10 @@ mod tests {
             // A cache has expired near the end.
             ([100, 3, 0], fails),
         ] {
-            let copies = PageCopies { served, failed, in_a_row, status: None };
+            let copies = PageCopies { served, failed, in_a_row, ..PageCopies::default() };
             assert_eq!(copies.result(CutScope::All), expected, "{copies:?}");
         }
-        let recovered = PageCopies { served: 3, failed: 5, in_a_row: 3, status: None };
+        let recovered = PageCopies { served: 3, failed: 5, in_a_row: 3, ..PageCopies::default() };
         assert_eq!(recovered.result(CutScope::Nothing), PageResult::Works);
     }
 }

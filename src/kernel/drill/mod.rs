@@ -16,8 +16,8 @@ mod table;
 pub use abort::AbortRule;
 pub use agent::{CrossingReport, CutOrder, SeenCrossing};
 pub use cut::{
-    Crossing, Cut, CutScope, Exception, NamedCrossing, PageCopies, PageResult, RoundCopies,
-    Transport,
+    AddressFamily, Crossing, Cut, CutExtent, CutScope, Exception, NamedCrossing, PageCopies,
+    PageResult, RoundCopies, Transport,
 };
 pub use data::{DrillData, TestRow};
 pub use fault::{DrillFault, FaultRequest};

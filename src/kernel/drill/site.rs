@@ -5,11 +5,11 @@ use std::time::Duration;
 
 use biplane_model::{
     DrillId, EvacuationId, GroupName, HolderName, LedgerTime, PlaneName, Reason, Reasons, Stamp,
-    Verdict, WallTime, named, whole_ms,
+    Verdict, WallTime, named, reasons, whole_ms,
 };
 use serde::{Deserialize, Serialize};
 
-use super::cut::{Crossing, Cut, NamedCrossing, PageResult};
+use super::cut::{AddressFamily, Crossing, Cut, CutExtent, NamedCrossing, PageResult};
 use super::limits;
 use crate::schedule::ScheduleSpec;
 
@@ -44,6 +44,9 @@ named! {
         Ended = "ended",
     }
 }
+
+/// Maximum number of groups or pages that a sentence names.
+const NAMED: usize = 10;
 
 /// The choices of an operator or a schedule.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -172,6 +175,12 @@ pub struct SiteDrill {
     /// The groups that an isolation drill leaves out, because they are scaled down on the plane.
     #[serde(default, skip_serializing_if = "BTreeSet::is_empty")]
     pub asleep: BTreeSet<GroupName>,
+    /// The groups that took part. Empty in a record of version 0.3.
+    #[serde(default, skip_serializing_if = "BTreeSet::is_empty")]
+    pub groups: BTreeSet<GroupName>,
+    /// What was cut off.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub extent: Option<CutExtent>,
     /// The present cut.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub cut: Option<Cut>,
@@ -208,6 +217,9 @@ pub struct SiteDrill {
     /// The failures that the drill has found.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub findings: Vec<DrillFinding>,
+    /// What the drill has not tested.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub not_tested: Vec<String>,
     /// The structured form of the text fields.
     #[serde(default, skip_serializing_if = "Reasons::is_empty")]
     pub reasons: Reasons,
@@ -236,19 +248,111 @@ impl SiteDrill {
         for (place, finding) in shown.findings.iter_mut().enumerate() {
             shown.reasons.render(&format!("findings.{place}.text"), &mut finding.text);
         }
+        shown.not_tested = self.gaps().iter().map(ToString::to_string).collect();
         shown
     }
 
     /// Returns the pages of a group that the plane served under the cut.
     pub fn tested(&self, group: &GroupName) -> impl Iterator<Item = &String> {
-        let pages = self.pages.get(group).into_iter().flatten();
+        let pages = self.pages.get(group).filter(|_| self.uncut().next().is_none());
+        let pages = pages.into_iter().flatten();
         pages.filter(|(_, result)| **result == PageResult::Works).map(|(page, _)| page)
+    }
+
+    /// Returns the servers that the hosts have used in an address family that the cut lacks.
+    pub fn uncut(&self) -> impl Iterator<Item = &NamedCrossing> {
+        self.crossings.iter().filter(|it| {
+            let mut networks = self.extent.iter().flat_map(|extent| &extent.networks);
+            self.extent.is_some() && !networks.any(|net| net.contains(it.crossing.server.ip()))
+        })
+    }
+
+    /// Returns whether a page is slow without the cut too, as on a standby that is far from its database.
+    pub(crate) fn is_always_slow(&self, group: &GroupName, path: &str) -> bool {
+        matches!(self.pages.get(group).and_then(|it| it.get(path)), Some(PageResult::Slow { .. }))
+            && self.broken.get(group).and_then(|it| it.get(path)).is_some_and(|it| it.fails_uncut)
+    }
+
+    /// Returns whether the group existed at the time, and was awake.
+    pub fn involves(&self, group: &GroupName) -> bool {
+        // A record without `groups` names those that had users or copies.
+        self.groups.contains(group)
+            || self.pages.contains_key(group)
+            || (self.groups.is_empty()
+                && self.load.as_ref().is_some_and(|it| it.per_minute.contains_key(group)))
+    }
+
+    /// Returns the verdict for one group, or `None` if the drill has no evidence about it.
+    pub fn verdict_for(&self, group: &GroupName) -> Option<Verdict> {
+        if self.findings.iter().any(|it| it.group == *group) {
+            return Some(Verdict::Failed);
+        }
+        self.verdict.filter(|verdict| {
+            self.involves(group)
+                && self.findings.is_empty()
+                && match verdict {
+                    Verdict::Refused => false,
+                    Verdict::Succeeded if self.kind == SiteDrillKind::Isolation => {
+                        self.tested(group).next().is_some()
+                    }
+                    _ => true,
+                }
+        })
+    }
+
+    /// Returns whether an isolation drill has run to its end without testing a page.
+    pub fn is_unverified(&self) -> bool {
+        self.verdict == Some(Verdict::Succeeded)
+            && self.kind == SiteDrillKind::Isolation
+            && self.pages.keys().all(|group| self.tested(group).next().is_none())
+    }
+
+    /// Returns what the test has left out.
+    pub(crate) fn gaps(&self) -> Vec<Reason> {
+        if self.stayed.is_none() {
+            return Vec::new();
+        }
+        let mut gaps = Vec::new();
+        if self.kind == SiteDrillKind::Isolation {
+            let without_page = self.groups.iter().filter(|it| self.tested(it).next().is_none());
+            let groups = Vec::from_iter(without_page.filter(|_| self.findings.is_empty()));
+            if let Some(named) = groups.chunks(NAMED).next() {
+                let more = groups.len().checked_sub(NAMED).filter(|more| *more > 0);
+                gaps.push(reasons::untested_groups(&named.to_vec(), &more));
+            }
+            let broken =
+                self.broken.iter().flat_map(|(group, it)| it.iter().map(move |it| (group, it)));
+            let slow = broken.filter(|(group, (path, _))| self.is_always_slow(group, path));
+            let slow = Vec::from_iter(slow.map(|(_, (path, _))| path).take(NAMED));
+            gaps.extend((!slow.is_empty()).then(|| reasons::untested_slow(&slow)));
+            gaps.push(reasons::untested_by_copies());
+        } else if !self.cuts {
+            gaps.push(reasons::untested_without_cut(&self.plane, &self.home));
+        }
+        if self.by_hook {
+            gaps.push(reasons::untested_hook());
+        } else if let Some(CutExtent { networks, proved }) = &self.extent {
+            let families: BTreeSet<_> =
+                networks.iter().map(|it| AddressFamily::of(it.parts().0)).collect();
+            gaps.extend(
+                (&families - proved).iter().map(|it| reasons::untested_family(&it.as_str())),
+            );
+        }
+        if !self.hosts_without_agent.is_empty() {
+            gaps.push(reasons::untested_hosts(&self.hosts_without_agent));
+        }
+        if !self.asleep.is_empty() {
+            gaps.push(reasons::untested_asleep(&self.asleep));
+        }
+        gaps
     }
 
     /// Returns the verdict for display, or the state until the drill has ended.
     pub fn result(&self) -> &'static str {
-        let verdict = self.verdict.filter(|_| self.ended.is_some());
-        verdict.map_or(self.state.as_str(), Verdict::as_str)
+        match self.verdict.filter(|_| self.ended.is_some()) {
+            Some(_) if self.is_unverified() => "not verified",
+            verdict => verdict.map_or(self.state.as_str(), Verdict::as_str),
+        }
     }
 }
 

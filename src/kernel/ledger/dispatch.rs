@@ -189,6 +189,9 @@ fn refusal_if_unsupported(ruleset: u32, command: &Command) -> Option<RefusalReas
         Command::Rejoin { .. } => (DATABASES_SINCE, "unknown variant `rejoin`"),
         Command::Order { .. } => (super::CONCERNS_SINCE, "unknown variant `order`"),
         Command::SiteDrill(_) => (super::STANDBY_SINCE, "unknown variant `site-drill`"),
+        Command::Standby(super::StandbyNews::CutHurts { .. }) => {
+            (super::ARBITER_SINCE, "unknown variant `cut-hurts`")
+        }
         Command::Standby(_) => (super::STANDBY_SINCE, "unknown variant `standby`"),
         Command::Slow { .. } => (super::ARBITER_SINCE, "unknown variant `slow`"),
         Command::Withdraw { .. } => (super::ARBITER_SINCE, "unknown variant `withdraw`"),

@@ -59,6 +59,7 @@ mod users;
 pub mod testing;
 
 pub use crate::policy::{Budget, FlapLimit, Mode, OutWhen, Policy, WhenBothDown, WhenSlow};
+pub use access::effect::{Affected, Effect, EffectKind};
 pub use access::token::{TokenChange, TokenState};
 pub(crate) use alarm::audience::Addressee;
 pub use alarm::audience::{Audience, Severity};

@@ -2,17 +2,22 @@
 //!
 //! Reporting and cutting run side by side, so that a slow hook does not make the agent look silent.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
+use std::net::SocketAddr;
 use std::os::unix::fs::MetadataExt as _;
 use std::sync::Arc;
 use std::time::Duration;
 
 use biplane_api::client::ApiClient;
 use biplane_database::EngineSettings;
-use biplane_io::packet_filter::isolation::{CutTable, Users, user_id};
+use biplane_io::packet_filter::isolation::{
+    CutTable, CutTest, Users, Wanted, conntrack_percent, user_id,
+};
 use biplane_io::probe::local_addresses;
 use biplane_kernel::drill::limits::{CROSSING_KEPT, CROSSINGS_REPORTED, CUT_LEASE};
-use biplane_kernel::drill::{Crossing, CrossingReport, CutOrder, CutScope, SeenCrossing};
+use biplane_kernel::drill::{
+    AddressFamily, Crossing, CrossingReport, CutOrder, CutScope, Exception, SeenCrossing,
+};
 use biplane_model::{CutRound, whole_ms};
 use biplane_net::program::{Group, Tail, command, describe};
 use tokio::sync::watch;
@@ -31,12 +36,18 @@ const NEXT_CONTROLLER: Duration = Duration::from_millis(500);
 const HOOK_LEASE: Duration = Duration::from_secs(30);
 /// A hook is called this often to renew its cut, and is killed if it takes longer.
 const HOOK_EVERY: Duration = Duration::from_secs(10);
+/// Maximum number of servers in each address family with which the agent tests its cut.
+const SERVERS_TESTED: usize = 16;
+/// The agent warns when the host's conntrack table is this full.
+const CONNTRACK_WARNING_PERCENT: u8 = 80;
 
 /// What the agent has done and seen.
 #[derive(Clone, Debug, Default)]
 struct Progress {
     /// The round in force, and when its cut ends unless it is renewed.
     round: Option<(CutRound, Instant)>,
+    /// The families in which the last test of the cut has passed.
+    proved: BTreeSet<AddressFamily>,
     fault: Option<String>,
     /// The last reply of each server.
     seen: BTreeMap<Crossing, Instant>,
@@ -58,6 +69,7 @@ pub(super) async fn run(
         isolation,
         table: CutTable::new(isolation.nft.clone(), &settings.name),
         hooked: None,
+        tested: None,
     };
     let cutting = cutter.follow(orders.subscribe(), &progress, &stop);
     let reporting = report(&settings, isolation, &client, &orders, progress.subscribe());
@@ -76,14 +88,22 @@ async fn report(
 ) {
     let path = format!("/v1/agents/{}/crossings", settings.name);
     let (mut every, mut has_failed) = (DRILL_REPORT_EVERY, false);
+    let mut was_filling = false;
     loop {
         let now = Instant::now();
-        let Progress { round, fault, seen } = progress.borrow_and_update().clone();
+        let Progress { round, proved, fault, seen } = progress.borrow_and_update().clone();
         let seen = seen
             .into_iter()
             .map(|(crossing, at)| SeenCrossing { crossing, age_ms: whole_ms(now - at) });
         let mut crossings: Vec<_> = seen.collect();
         crossings.sort_by_key(|it| it.age_ms);
+        let filling = conntrack_percent().filter(|it| *it >= CONNTRACK_WARNING_PERCENT);
+        if let Some(percent) = filling.filter(|_| !was_filling) {
+            tracing::warn!(
+                "this host's conntrack table is {percent} % full, and a full one drops users' packets: raise net.netfilter.nf_conntrack_max"
+            );
+        }
+        was_filling = filling.is_some();
         let report = CrossingReport {
             agent: settings.name.clone(),
             plane: settings.plane.clone(),
@@ -91,6 +111,8 @@ async fn report(
             watches: isolation.hook.is_empty(),
             spares_services: isolation.own_users.is_none(),
             round: round.filter(|(_, until)| now < *until).map(|(round, _)| round),
+            proved,
+            conntrack_percent: filling,
             fault,
             crossings,
         };
@@ -121,6 +143,8 @@ struct Cutter<'a> {
     table: CutTable,
     /// The scope that the hook last applied, and when it was called.
     hooked: Option<(CutScope, Instant)>,
+    /// The last round whose cut was tested, and the families in which it held.
+    tested: Option<(CutRound, BTreeSet<AddressFamily>)>,
 }
 
 impl Cutter<'_> {
@@ -133,9 +157,10 @@ impl Cutter<'_> {
         while stop.run_until_cancelled(orders.changed()).await.is_some() {
             let Some((order, asked)) = orders.borrow_and_update().clone() else { continue };
             let scope = order.cut.map_or(CutScope::Nothing, |cut| cut.scope);
-            let made = match self.make(&order, scope, asked).await {
+            let known = Vec::from_iter(progress.borrow().seen.keys().copied());
+            let made = match self.make(&order, scope, asked, &known).await {
                 // A busy host may fail once.
-                Err(_) => self.make(&order, scope, asked).await,
+                Err(_) => self.make(&order, scope, asked, &known).await,
                 made => made,
             };
             let seen =
@@ -152,6 +177,7 @@ impl Cutter<'_> {
                     tracing::warn!("this agent cannot make the cut of an isolation drill: {why}");
                 }
                 (progress.round, progress.fault) = (round, fault);
+                progress.proved = self.tested.clone().map(|(_, it)| it).unwrap_or_default();
                 progress.note(seen, &order);
             });
         }
@@ -163,6 +189,7 @@ impl Cutter<'_> {
         order: &CutOrder,
         scope: CutScope,
         asked: Instant,
+        known: &[Crossing],
     ) -> Result<Instant, String> {
         if !self.isolation.hook.is_empty() {
             return self.renew_hook(order, scope).await;
@@ -176,11 +203,32 @@ impl Cutter<'_> {
         }
         let until = asked + CUT_LEASE;
         let lease = until.saturating_duration_since(Instant::now());
-        let applied = self.table.apply(order, self.users()?.as_ref(), scope, lease).await;
-        applied.map(|()| until).map_err(|why| {
+        let users = self.users()?;
+        let wanted = Wanted { order, users: users.as_ref(), scope, lease };
+        let of_nft = |why: String| {
             let cause = why.lines().next().unwrap_or_default();
             format!("it needs nftables, and root or CAP_NET_ADMIN: {cause}")
-        })
+        };
+        let is_new = |round: &CutRound| self.tested.as_ref().is_none_or(|(it, _)| it != round);
+        let Some(round) =
+            order.cut.map(|it| it.round).filter(|it| scope == CutScope::All && is_new(it))
+        else {
+            return self.table.apply(&wanted).await.map(|()| until).map_err(of_nft);
+        };
+        match self
+            .table
+            .apply_and_test(&wanted, &servers_to_test(order, known))
+            .await
+            .map_err(of_nft)?
+        {
+            CutTest::Dropped(families) => self.tested = Some((round, families)),
+            CutTest::Reached(server) => {
+                return Err(format!(
+                    "its test reached {server} through the cut: a proxy, a tunnel or NAT on this host hides the other plane's address"
+                ));
+            }
+        }
+        Ok(until)
     }
 
     fn users(&self) -> Result<Option<Users>, String> {
@@ -264,6 +312,21 @@ impl Cutter<'_> {
     }
 }
 
+/// Returns servers of the other plane that should reply, in each address family.
+fn servers_to_test(order: &CutOrder, known: &[Crossing]) -> Vec<SocketAddr> {
+    let listed = order.passes.iter().chain(&order.services).filter_map(Exception::server);
+    let all = known.iter().map(|it| it.server).chain(listed);
+    let all = all.filter(|it| order.networks.iter().any(|network| network.contains(it.ip())));
+    let mut servers: Vec<SocketAddr> = Vec::new();
+    for server in all {
+        let alike = servers.iter().filter(|it| it.is_ipv4() == server.is_ipv4()).count();
+        if alike < SERVERS_TESTED && !servers.contains(&server) {
+            servers.push(server);
+        }
+    }
+    servers
+}
+
 impl Progress {
     /// Adds what the packet filter has seen, and forgets what is old or has become an exception.
     fn note(&mut self, seen: Vec<SeenCrossing>, order: &CutOrder) {
@@ -273,7 +336,8 @@ impl Progress {
         self.seen.extend(seen.iter().map(|it| (it.crossing, at(it))));
         self.seen.retain(|it, at| {
             now - *at < CROSSING_KEPT
-                && order.networks.iter().any(|network| network.contains(it.server.ip()))
+                // In a drill, the rules also watch an address family that the networks lack.
+                && (order.cut.is_some() || order.networks.iter().any(|network| network.contains(it.server.ip())))
                 && !order.passes.iter().any(|pass| pass.covers(it.server))
         });
         while self.seen.len() > CROSSINGS_REPORTED

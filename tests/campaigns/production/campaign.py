@@ -12,6 +12,7 @@ import application
 import moving_address
 import partial
 import real_clients
+import sandbox
 import standby
 from browsers import Browsers
 from deployment import GROUPS, Deployment
@@ -138,10 +139,13 @@ def run_part(deployment, options):
         return partial.strike_all(deployment, options.names)
     if options.part == "standby":
         return standby.prove(deployment)
+    if options.part == "firewalls":
+        return standby.beside_firewalls(deployment)
     if options.part == "clients":
         raise_budget(deployment)
         return real_clients.measure(deployment, options.names, options.moves)
     if options.part == "quick":
+        sandbox.gateway_opens_no_secret(deployment)
         real_clients.quick(deployment)
     browsers = Browsers(deployment.dir / "web-ca.crt")
     if options.part == "quiet":
@@ -156,7 +160,7 @@ def run_part(deployment, options):
 
 def main():
     parser = argparse.ArgumentParser(prog="tests/campaign production")
-    parser.add_argument("part", nargs="?", default="faults", choices=["faults", "partial", "quiet", "ordinary", "quick", "standby", "clients", *application.APPLICATIONS])
+    parser.add_argument("part", nargs="?", default="faults", choices=["faults", "partial", "quiet", "ordinary", "quick", "standby", "firewalls", "clients", *application.APPLICATIONS])
     parser.add_argument("names", nargs="*")
     parser.add_argument("--layout", choices=["all-gateways", "active-gateway", "moving-address"], default="all-gateways")
     parser.add_argument("--moves", type=int, default=20, help="repetitions of each planned event")
@@ -170,7 +174,7 @@ def main():
     if known := {"faults": [*FAULTS, *SCENARIOS], "partial": partial.NAMES, "clients": real_clients.NAMES}.get(options.part):
         require(set(options.names) <= set(known), f"the faults are: {', '.join(known)}")
         shares = [share for job in range(options.jobs) if (share := (options.names or known)[job :: options.jobs])]
-    clients = {"quick": ["chromium", "certutil"], "clients": ["chromium", "certutil", "firefox-esr", "go", "java", "bird"]}
+    clients = {"quick": ["chromium", "certutil"], "firewalls": ["ufw", "firewalld"], "clients": ["chromium", "certutil", "firefox-esr", "go", "java", "bird"]}
     clients |= {name: [it.program, "gitea", "git", "rsync"] for name, it in application.APPLICATIONS.items()}
     exit_unless_installed(PROGRAMS + sites.TOOLS + clients.get(options.part, []), ["psycopg2"], root=True)
     common = ["--binary", binary_or_build(options.binary, "release"), *["--keep"] * options.keep, "--layout", options.layout, "--moves", str(options.moves)]

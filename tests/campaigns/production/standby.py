@@ -7,6 +7,7 @@ import threading
 import time
 from pathlib import Path
 
+import cut
 import planted
 from browsers import Client
 from crowd import send
@@ -58,10 +59,10 @@ def cut_ends_without_biplane(deployment):
     def gets_through():
         return deployment.on(standby, f"runuser -u nobody -- curl -sfm 1 http://{ADDRESS[active]}:8080/", code=None)
 
-    require(gets_through(), "the active plane does not answer")
+    cut.expect_no_cut(deployment, "before the drill")
     deployment.biplane("drill isolate --stay 10m --no-wait")
-    until("the cut", lambda: not gets_through(), seconds=30)
-    time.sleep(8)
+    cut.expect_cut(deployment, "beside NAT")
+    time.sleep(4)
     require(not gets_through(), "the cut has not lasted")
     units = "biplane-node biplane-gateway biplane-database-agent"
     began = time.monotonic()
@@ -77,7 +78,14 @@ def cut_ends_without_biplane(deployment):
     print(f"ok     the cut ended {took:.1f} s after Biplane's processes had stopped")
 
 
+def beside_firewalls(deployment):
+    cut.prepare(deployment)
+    set_up(deployment)
+    return cut.beside_firewalls(deployment)
+
+
 def quick(deployment, browsers):
+    cut.prepare(deployment)
     set_up(deployment)
     until("users to be served", lambda: browsers.are_served(3))
     before = deployment.planes()

@@ -185,3 +185,59 @@ fn links_are_followed_and_no_file_is_silently_left_out() {
     (0..1_000).for_each(|it| teams.write(&format!("{it}.toml"), ""));
     teams.run("config check teams", 1, &["more than 1000"]);
 }
+
+#[test]
+fn file_that_reaches_beyond_its_team_is_valid_but_fails_a_strict_check() {
+    let teams = Teams::new();
+    teams.write("pay.toml", team("pay") + "team = \"pay\"\n");
+    let freeze = "[freezes.launch]\nat = \"0 9 * * 1\"\nlasts = \"2h\"\n";
+    for (table, warning) in [
+        (freeze.to_owned(), "`freezes.launch` freezes all groups"),
+        (
+            format!("{freeze}groups = [\"pay\"]\n"),
+            "`freezes.launch` freezes group `pay` of team pay",
+        ),
+        (
+            "[notify.chat]\nwebhook = \"https://chat.test/\"\n".to_owned(),
+            "`notify.chat` gets the alarms of all",
+        ),
+        (
+            "[[site_drills]]\nkind = \"site\"\nat = \"0 9 * * 1\"\n".to_owned(),
+            "`site_drills` is a setting of the whole",
+        ),
+        ("[goals]\nrecover = \"10m\"\n".to_owned(), "`goals` is a setting of the whole"),
+    ] {
+        teams.write("shop.toml", team("shop") + "team = \"web\"\n" + &table);
+        let warning = format!("teams/shop.toml:7: {warning}");
+        let is_warned =
+            |output: String| Vec::from_iter(output.split_whitespace()).join(" ").contains(&warning);
+        assert!(is_warned(teams.run("config check teams", 0, &[])), "{warning}");
+        assert!(is_warned(teams.run("config check teams/shop.toml --strict", 1, &[])), "{warning}");
+        teams.run("config check teams/pay.toml --strict", 0, &[]);
+    }
+    teams.write("shop.toml", team("shop") + "team = \"web\"\n" + freeze + "groups = [\"shop\"]\n");
+    teams.run("config check teams/shop.toml --strict", 0, &[]);
+}
+
+#[test]
+fn check_names_the_files_that_it_read_and_the_cause_for_one_that_it_skipped() {
+    let teams = Teams::new();
+    std::fs::create_dir(teams.0.path().join("teams/old")).unwrap();
+    for name in ["Wiki.TOML", "mail.toml.txt", "old/blog.toml"] {
+        teams.write(name, team("wiki"));
+    }
+    teams.write("new.toml", "");
+    let notes = [
+        "read main.toml, new.toml (empty), pay.toml, shop.toml",
+        "skipped Wiki.TOML",
+        "skipped mail.toml.txt",
+        "skipped old",
+    ];
+    teams.run("config check teams", 0, &notes);
+    teams.run("config check teams/Wiki.TOML", 1, &["is skipped, because its name"]);
+    teams.run("config check teams/old/blog.toml", 1, &["is in a subdirectory"]);
+    teams.write("client.toml", "controllers = [\"127.0.0.1:2\"]\n");
+    for command in ["check", "diff"] {
+        teams.run(&format!("config {command} teams/pay.toml"), 1, &["client.toml"]);
+    }
+}

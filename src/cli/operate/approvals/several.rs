@@ -70,7 +70,12 @@ pub(super) async fn answer(
             asks.retain(|ask| ask.state == ApprovalState::Open && team.owns(&ask.group));
             next = format!("`biplane status --team {name}` shows its groups");
         }
-        Selection::All => asks.retain(|ask| ask.state == ApprovalState::Open),
+        Selection::All => {
+            let caller = Caller::read(reach).await;
+            asks.retain(|ask| {
+                ask.state == ApprovalState::Open && caller.may_act_on(Some(&ask.group))
+            });
+        }
     }
     let if_none = selection.has_no("pending approval requests");
     if asks.is_empty() {
@@ -96,6 +101,20 @@ pub(super) async fn answer(
     });
     results.extend(ended.await);
     report(results, &if_none, json)
+}
+
+/// The limits of the token in use, which `--all` keeps to. The controller still checks each request.
+struct Caller(Option<biplane_api::Whoami>);
+
+impl Caller {
+    async fn read(reach: &Reach) -> Self {
+        Self(reach.client.get_json("/v1/whoami").await.ok())
+    }
+
+    fn may_act_on(&self, group: Option<&GroupName>) -> bool {
+        let limited = self.0.as_ref().filter(|it| !it.groups.is_empty() || !it.teams.is_empty());
+        limited.is_none_or(|it| group.is_some_and(|group| it.groups.contains(group)))
+    }
 }
 
 async fn send_answer(
@@ -173,7 +192,10 @@ pub(super) async fn acknowledge(
             Team::read(reach, name).await?;
             alarms.retain(|it| it.team.as_ref() == Some(name) && it.acknowledged.is_none());
         }
-        Selection::All => alarms.retain(|it| it.acknowledged.is_none()),
+        Selection::All => {
+            let caller = Caller::read(reach).await;
+            alarms.retain(|it| it.acknowledged.is_none() && caller.may_act_on(it.group.as_ref()));
+        }
     }
     let is_named = matches!(selection, Selection::Named(_));
     let sent = for_each(&alarms, async |AlarmStatus { id, kind, group, subject, .. }| {

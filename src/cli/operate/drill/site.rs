@@ -21,7 +21,6 @@ use crate::output::table::Table;
 use crate::{output, print, print_json, typed};
 
 const PATH: &str = "/v1/site-drills";
-const NOT_COPIED: &str = "writes, the load, pages that got no copy, and needs that show only at a restart or after a cache has expired";
 
 /// The options of both kinds.
 #[derive(Clone, Debug, clap::Args)]
@@ -180,6 +179,12 @@ fn news(drill: &SiteDrill) -> Option<String> {
 
 pub(super) fn ended(drill: &SiteDrill) -> Result<Exit, Failure> {
     let next = match drill.verdict {
+        _ if drill.is_unverified() => {
+            return Err(Failure::failed(
+                format!("drill {} has tested no page", drill.id),
+                "set `mirror` in gateway.toml and repeat it while there are users, or run `biplane drill site --cut`",
+            ));
+        }
         Some(Verdict::Succeeded) => return Ok(Exit::Done),
         _ if !drill.findings.is_empty() => {
             let what = format!("drill {} failed on {}", drill.id, drill.plane);
@@ -243,27 +248,18 @@ pub(super) fn facts(drill: &SiteDrill) -> Vec<(&'static str, String)> {
     facts.extend(drill.findings.iter().map(|it| ("found", it.text.to_string())));
     facts.extend(drill.findings.is_empty().then(|| ("why", drill.why.to_string())));
     // A finding that ends the drill early leaves too little time for the other pages.
-    let is_whole = drill.verdict == Some(Verdict::Succeeded) || !drill.broken.is_empty();
+    let is_whole = (drill.verdict == Some(Verdict::Succeeded) || !drill.broken.is_empty())
+        && drill.uncut().next().is_none();
+    let networks = drill.extent.iter().flat_map(|it| &it.networks);
+    let crossings = drill.crossings.iter().filter(|it| drill.uncut().all(|uncut| uncut != *it));
     let load = drill.load.as_ref().filter(|_| drill.findings.is_empty());
     let limit = load.and_then(CarriedLoad::suggested_limit);
-    let was_copied =
-        drill.kind == Kind::Isolation && drill.stayed.is_some() && drill.ended.is_some();
     facts.extend([
         ("pages tested", if is_whole { pages(PageResult::Works) } else { String::new() }),
         ("some copies failed", pages(PageResult::Doubtful)),
         ("too few copies", pages(PageResult::Unsure)),
-        ("cut off", listed(drill.crossings.iter().map(|it| it.reason()))),
-        (
-            "not verified",
-            if drill.by_hook {
-                "that the hook has really cut anything".to_owned()
-            } else {
-                String::new()
-            },
-        ),
-        ("hosts without an agent", listed(&drill.hosts_without_agent)),
-        ("asleep, so left out", listed(&drill.asleep)),
-        ("not tested", if was_copied { NOT_COPIED.to_owned() } else { String::new() }),
+        ("networks", listed(networks)),
+        ("cut off", listed(crossings.map(|it| it.reason()))),
         (
             "requests a minute",
             listed(
@@ -284,6 +280,8 @@ pub(super) fn facts(drill: &SiteDrill) -> Vec<(&'static str, String)> {
                 .unwrap_or_default(),
         ),
     ]);
+    let gaps = drill.not_tested.iter().filter(|_| drill.ended.is_some());
+    facts.extend(gaps.map(|it| ("not tested", it.clone())));
     facts.retain(|(_, value)| !value.is_empty());
     facts
 }

@@ -195,7 +195,27 @@ fn drills(it: &mut Document, report: &Report<'_>) {
     it.heading(2, "Drills of a whole plane");
     let drills = report.site_drills.iter();
     let drills = drills.map(|it| {
-        format!("{}, {} drill {} {}: {}", date(it.began.wall), it.kind, it.id, it.result(), it.why)
+        let networks = listed(it.extent.iter().flat_map(|it| &it.networks));
+        let pages = it.pages.keys().map(|group| it.tested(group).count()).sum::<usize>();
+        let scope = [
+            ("Groups", listed(&it.groups)),
+            ("Cut off", networks),
+            (
+                "Pages tested",
+                if pages > 0 && it.findings.is_empty() { pages.to_string() } else { String::new() },
+            ),
+            ("Not tested", it.not_tested.join("; ")),
+        ];
+        let scope = scope.iter().filter(|(_, text)| !text.is_empty());
+        let scope: String = scope.map(|(label, text)| format!(". {label}: {text}")).collect();
+        format!(
+            "{}, {} drill {} {}: {}{scope}",
+            date(it.began.wall),
+            it.kind,
+            it.id,
+            it.result(),
+            it.why
+        )
     });
     it.list(drills, "None is on record.");
 }

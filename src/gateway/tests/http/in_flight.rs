@@ -84,7 +84,7 @@ async fn streamed_response_keeps_its_slot_also_when_its_client_has_left() {
     let response = reader.send("GET /endless", "").await;
     assert_eq!(other.get().await, "200 west");
     drop((response, reader));
-    tokio::time::sleep(limits::HALF_CLOSED + Duration::from_millis(500)).await;
+    tokio::time::sleep(crate::limits::HALF_CLOSED + Duration::from_millis(500)).await;
     assert_eq!(other.get().await, "200 west");
 }
 
@@ -96,7 +96,7 @@ async fn abandoned_request_keeps_its_slot_until_the_plane_responds() {
     stream.write_all(b"GET / HTTP/1.1\r\nhost: a\r\n\r\n").await.expect("sends");
     until(|| site.east.requests() == 1).await;
     drop(stream);
-    tokio::time::sleep(limits::HALF_CLOSED + Duration::from_millis(500)).await;
+    tokio::time::sleep(crate::limits::HALF_CLOSED + Duration::from_millis(500)).await;
     assert_eq!(site.world.client().await.get().await, "200 west");
     site.east.set(Behaviour::Status(200));
     until_east_has_room(&site).await;

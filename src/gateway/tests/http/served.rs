@@ -140,7 +140,7 @@ async fn response_after_the_client_has_given_up_is_a_failure() {
     let mut stream = site.world.connect().await;
     stream.write_all(b"POST / HTTP/1.1\r\nhost: shop.test\r\n\r\n").await.expect("sends");
     until(|| site.east.requests() == 2).await;
-    tokio::time::sleep(limits::ABANDONED_AFTER * 3 / 2).await;
+    tokio::time::sleep(crate::limits::ABANDONED_AFTER * 3 / 2).await;
     drop(stream);
     tokio::time::sleep(Duration::from_millis(300)).await;
     site.east.set(Behaviour::Status(200));

@@ -7,17 +7,32 @@
 mod rules;
 
 use std::collections::BTreeSet;
-use std::net::{IpAddr, SocketAddr};
+use std::net::{IpAddr, Ipv4Addr, Ipv6Addr, SocketAddr};
 use std::path::PathBuf;
 use std::time::Duration;
 
-use biplane_kernel::drill::{Crossing, CutOrder, CutScope, SeenCrossing, Transport};
+use biplane_kernel::drill::{AddressFamily, Crossing, SeenCrossing, Transport};
 use biplane_model::HolderName;
-pub use rules::Users;
-use rules::{Rules, SEEN_FOR, SEEN_SETS};
+use futures_util::future::join_all;
+use rules::{FIRST_CLIENT_PORT, PROOF, Rules, SEEN, SEEN_FOR};
+pub use rules::{Users, Wanted};
 use serde_json::Value;
+use tokio::net::TcpSocket;
+use tokio::time::timeout;
 
 use super::program::Nft;
+
+/// Time for which the test of a cut waits for replies.
+const TEST_FOR: Duration = Duration::from_secs(1);
+
+/// The result of connecting through a cut.
+#[derive(Debug)]
+pub enum CutTest {
+    /// No connection came about. The cut has dropped replies in these families.
+    Dropped(BTreeSet<AddressFamily>),
+    /// The cut does not hold.
+    Reached(SocketAddr),
+}
 
 /// The nftables table of one agent.
 #[derive(Debug)]
@@ -32,20 +47,52 @@ impl CutTable {
         Self { nft: Nft(nft), name: format!("biplane_cut_{agent}") }
     }
 
-    /// Replaces the rules, and cuts off `scope` for `lease`.
+    /// Replaces the rules.
     ///
     /// # Errors
     /// Returns the message of `nft`.
-    pub async fn apply(
-        &self,
-        order: &CutOrder,
-        users: Option<&Users>,
-        scope: CutScope,
-        lease: Duration,
-    ) -> Result<(), String> {
-        let listening = listening_ports();
-        let rules = Rules { table: &self.name, order, users, listening: &listening, scope, lease };
+    pub async fn apply(&self, cut: &Wanted<'_>) -> Result<(), String> {
+        self.apply_with(cut, None).await
+    }
+
+    async fn apply_with(&self, cut: &Wanted<'_>, test_port: Option<u16>) -> Result<(), String> {
+        let (listening, first_client_port) = (&listening_ports(), first_client_port());
+        let rules = Rules { table: &self.name, cut, listening, first_client_port, test_port };
         self.nft.apply(&rules.to_string()).await
+    }
+
+    /// Like `apply`, but also connects to `servers` of the other plane through the cut.
+    ///
+    /// # Errors
+    /// Returns the message of `nft`.
+    pub async fn apply_and_test(
+        &self,
+        cut: &Wanted<'_>,
+        servers: &[SocketAddr],
+    ) -> Result<CutTest, String> {
+        // The socket keeps other programs from getting the port while the rules treat it specially.
+        let reserved = bound(Ipv6Addr::UNSPECIFIED.into(), 0)
+            .or_else(|_| bound(Ipv4Addr::UNSPECIFIED.into(), 0));
+        let port = reserved.as_ref().ok().and_then(|it| it.local_addr().ok()).map(|it| it.port());
+        self.apply_with(cut, port).await?;
+        let connect = async |server: &SocketAddr| {
+            let any = if server.is_ipv4() {
+                Ipv4Addr::UNSPECIFIED.into()
+            } else {
+                Ipv6Addr::UNSPECIFIED.into()
+            };
+            let connecting = bound(any, port?).ok()?.connect(*server);
+            timeout(TEST_FOR, connecting).await.ok()?.ok().map(|_| *server)
+        };
+        if let Some(server) =
+            join_all(servers.iter().map(connect)).await.into_iter().flatten().next()
+        {
+            return Ok(CutTest::Reached(server));
+        }
+        let dropped = self.read(PROOF).await;
+        Ok(CutTest::Dropped(
+            dropped.iter().map(|it| AddressFamily::of(it.crossing.server.ip())).collect(),
+        ))
     }
 
     /// Deletes the table, if there is one.
@@ -58,12 +105,41 @@ impl CutTable {
 
     /// Returns the servers that have replied in the last minute.
     pub async fn seen(&self) -> Vec<SeenCrossing> {
+        self.read(SEEN).await
+    }
+
+    async fn read(&self, prefix: &str) -> Vec<SeenCrossing> {
         let mut all = Vec::new();
-        for set in SEEN_SETS {
-            all.extend(read_set(&self.nft.set(&self.name, set).await.unwrap_or_default()));
+        for family in AddressFamily::ALL {
+            let set = format!("{prefix}_{}", rules::word(family));
+            all.extend(read_set(&self.nft.set(&self.name, &set).await.unwrap_or_default()));
         }
         all
     }
+}
+
+fn bound(address: IpAddr, port: u16) -> std::io::Result<TcpSocket> {
+    let socket = if address.is_ipv4() { TcpSocket::new_v4() } else { TcpSocket::new_v6() }?;
+    socket.set_reuseaddr(true)?;
+    socket.bind((address, port).into())?;
+    Ok(socket)
+}
+
+/// Returns the first number in a file of /proc/sys/net.
+fn sysctl(name: &str) -> Option<u64> {
+    let text = std::fs::read_to_string(format!("/proc/sys/net/{name}")).ok()?;
+    text.split_whitespace().next()?.parse().ok()
+}
+
+fn first_client_port() -> u16 {
+    let own = sysctl("ipv4/ip_local_port_range").and_then(|it| u16::try_from(it).ok());
+    own.map_or(FIRST_CLIENT_PORT, |it| it.min(FIRST_CLIENT_PORT))
+}
+
+/// Returns how full the host's conntrack table is, if it has one.
+pub fn conntrack_percent() -> Option<u8> {
+    let used = sysctl("netfilter/nf_conntrack_count")? * 100;
+    u8::try_from(used.checked_div(sysctl("netfilter/nf_conntrack_max")?)?.min(100)).ok()
 }
 
 /// Returns the id of a user, who may be given by that id.

@@ -15,10 +15,12 @@ use crate::controller::users::records::UserRecords;
 use crate::controller::{Context, Sink, limits};
 use crate::drill::limits::{CROSSINGS_SEARCHED, LEAST_PEAK, LOAD_OVER, PAGES_JUDGED};
 use crate::drill::{
-    CarriedLoad, Cut, CutScope, PageCopies, PageResult, Pages, SiteDrill, SiteDrillKind,
-    SiteDrillState as State,
+    AddressFamily, CarriedLoad, Cut, CutExtent, CutScope, PageCopies, PageResult, Pages, SiteDrill,
+    SiteDrillKind, SiteDrillState as State,
 };
-use crate::ledger::{AlarmKind, Command, Evacuation, Ledger, STANDBY_SINCE, StandbyNews};
+use crate::ledger::{
+    ARBITER_SINCE, AlarmKind, Command, Evacuation, Ledger, STANDBY_SINCE, StandbyNews,
+};
 use crate::schedule::Schedule;
 
 /// An agent that is silent for this long is about to lose its cut.
@@ -44,6 +46,7 @@ impl SiteWatch {
         if let Some(drill) = cx.ledger.site_drill() {
             news.extend(drill.cut.and_then(|cut| about_cut(cx, soft, &survey, drill, cut)));
             news.extend(carried(cx, &soft.served, drill));
+            news.extend(cut_hurts(cx, &soft.served, drill));
         }
         if cx.now >= self.look_at {
             self.look_at = cx.now + SLOW_LOOK;
@@ -80,6 +83,12 @@ fn about_cut(
             agents: confirming.into_iter().cloned().collect_set(),
             by_hook: agents.iter().any(|it| !it.report.watches),
             hosts_without_agent: survey.hosts_without_agent(&drill.plane),
+            extent: survey.cut_order(&drill.plane).filter(|_| has_scope(cx)).map(|order| {
+                let is_proved =
+                    |family: &_| agents.iter().all(|it| it.report.proved.contains(family));
+                let proved = AddressFamily::ALL.into_iter().filter(is_proved).collect_set();
+                CutExtent { networks: order.networks, proved }
+            }),
         });
     };
     if let Some(agent) = drill.agents.iter().find(|it| !confirming.contains(it)) {
@@ -100,29 +109,60 @@ fn about_cut(
     })
 }
 
+/// Returns whether every controller can read what ruleset 14 adds to the record of a drill.
+fn has_scope(cx: &Context) -> bool {
+    cx.ledger.ruleset() >= ARBITER_SINCE
+}
+
 /// Returns the pages whose result in this round differs from the drill's record.
 fn changed_pages(cx: &Context, soft: &SoftState, drill: &SiteDrill, cut: Cut) -> Pages<PageResult> {
-    let mut sums: BTreeMap<(&GroupName, &String), PageCopies> = BTreeMap::new();
+    let mut of_gateways: BTreeMap<(&GroupName, &String), Vec<PageCopies>> = BTreeMap::new();
     let reports = soft.paths.reports().carriers(cx.now).filter_map(|it| it.under_cut.as_ref());
     for (group, pages) in reports.filter(|it| it.round == cut.round).flat_map(|it| &it.pages) {
-        pages.iter().for_each(|(path, it)| sums.entry((group, path)).or_default().add(it));
+        pages.iter().for_each(|(path, it)| of_gateways.entry((group, path)).or_default().push(*it));
     }
-    let is_full = drill.pages.values().map(BTreeMap::len).sum::<usize>() >= PAGES_JUDGED;
+    let open = cx.ledger.proofs(&drill.plane).into_iter().flat_map(|it| &it.open);
+    let suspects: BTreeSet<&String> = open.filter_map(|it| it.finding.page.as_ref()).collect_set();
+    let mut judged: usize = drill.pages.values().map(BTreeMap::len).sum();
     let mut changed = Pages::new();
-    for ((group, path), copies) in sums {
-        let result = copies.result(cut.scope);
+    for ((group, path), copies) in of_gateways {
+        let result = match PageCopies::together(&copies).result(cut.scope) {
+            PageResult::Slow { .. } if !has_scope(cx) => PageResult::Fails { status: None },
+            result => result,
+        };
         let is_news = if drill.state == State::Searching {
             let page = drill.broken.get(group).and_then(|pages| pages.get(path));
             page.is_some_and(|page| page.latest != Some(result))
+        } else if let Some(known) = drill.pages.get(group).and_then(|pages| pages.get(path)) {
+            *known != result
         } else {
-            let known = drill.pages.get(group).and_then(|pages| pages.get(path));
-            known.map_or(!is_full, |known| *known != result)
+            // Some room is kept, so that a crawler's pages cannot push out one that fails.
+            let room = match result {
+                _ if result.fails() || suspects.contains(path) => PAGES_JUDGED,
+                PageResult::Unsure => PAGES_JUDGED / 8,
+                _ => PAGES_JUDGED / 4 * 3,
+            };
+            let fits = judged < room;
+            judged += usize::from(fits);
+            fits
         };
         if is_news && !drill.asleep.contains(group) {
             changed.entry(group.clone()).or_default().insert(path.clone(), result);
         }
     }
     changed
+}
+
+/// Finds a group whose users an isolation drill has begun to hurt. The test is that of a move, because
+/// the alarm's is made to avoid pages, and takes longer.
+fn cut_hurts(cx: &Context, records: &UserRecords, drill: &SiteDrill) -> Option<StandbyNews> {
+    let is_cut =
+        drill.kind == SiteDrillKind::Isolation && drill.stayed.is_some() && drill.cut.is_some();
+    drill.groups.iter().filter(|_| is_cut).find_map(|group| {
+        let what = records.worse_than_before(cx, group, drill.began.wall, drill.began.wall)?;
+        let why = reasons::cut_users_failed(group, &drill.home, &what);
+        Some(StandbyNews::CutHurts { drill: drill.id, group: group.clone(), why })
+    })
 }
 
 fn carried(cx: &Context, records: &UserRecords, drill: &SiteDrill) -> Option<StandbyNews> {
@@ -239,7 +279,7 @@ pub(crate) fn conditions(ledger: &Ledger, all: &mut Conditions) {
 
 fn scheduled_failure(ledger: &Ledger, kind: SiteDrillKind) -> Option<Reason> {
     let mut ended = ledger.site_drills().values().rev().filter(|it| it.ended.is_some());
-    let has_passed = |it: &SiteDrill| it.verdict == Some(Verdict::Succeeded);
+    let has_passed = |it: &SiteDrill| it.verdict == Some(Verdict::Succeeded) && !it.is_unverified();
     let last = ended.find(|it| it.kind == kind && (it.scheduled.is_some() || has_passed(it)))?;
     // A finding opens the alarm `not-ready`.
     (!has_passed(last) && last.findings.is_empty())

@@ -126,7 +126,9 @@ impl Paths {
         report.crossings.truncate(drill::limits::CROSSINGS_REPORTED);
         report.fault.iter_mut().for_each(|fault| shorten_to(fault, limits::TARGET_FAULT_CHARS));
         let is_news = |it: &CrossingReport| {
-            it.fault != report.fault || it.crossings.len() != report.crossings.len()
+            it.fault != report.fault
+                || it.conntrack_percent != report.conntrack_percent
+                || it.crossings.len() != report.crossings.len()
         };
         if known.is_none_or(|it| is_news(&it.report)) {
             out.view_changed();

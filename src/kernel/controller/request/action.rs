@@ -1,11 +1,35 @@
-//! Properties of each request: the ruleset that it needs, and the URL that reports its outcome.
+//! Properties of each request: the ruleset that it needs, its effects, and the URL that reports its outcome.
 
+use biplane_model::{Incarnation, MemberId};
+
+use super::clients::direct_command;
 use crate::controller::{Action, DrillRequest, ShiftRequest, SwitchRequest};
 use crate::ledger::{
     ALARMS_SINCE, CONCERNS_SINCE, DATABASES_SINCE, DRILLS_SINCE, DrillCommand, EVIDENCE_SINCE,
-    KINDS_SINCE, LEASES_SINCE, MEMBERS_SINCE, MONTHS_SINCE, PROPOSER_SINCE, RequestKey,
-    STANDBY_SINCE, ShiftCommand, TEAMS_SINCE, TOKENS_SINCE, WATCHED_SINCE,
+    Effect, EffectKind, KINDS_SINCE, LEASES_SINCE, Ledger, MEMBERS_SINCE, MONTHS_SINCE,
+    PROPOSER_SINCE, RequestKey, STANDBY_SINCE, ShiftCommand, TEAMS_SINCE, TOKENS_SINCE,
+    WATCHED_SINCE,
 };
+
+impl Action {
+    /// Returns which groups the request would hold, move or expose.
+    pub fn effects(&self, ledger: &Ledger) -> Vec<Effect> {
+        match self {
+            Self::Read | Self::Look | Self::Explain(_) => Vec::new(),
+            // A dry run shows nothing that a viewer cannot read.
+            Self::Configure(request) if request.dry_run => Vec::new(),
+            Self::Switch(switch) => ledger.effects_of_move(&switch.group, &switch.overrides),
+            Self::Renew(renewals) => {
+                EffectKind::Exposes.on_each(renewals.iter().map(|it| &it.group))
+            }
+            action => {
+                let nobody = RequestKey::new(MemberId(0), Incarnation(0), 0);
+                let command = direct_command(nobody, String::new(), action);
+                command.map_or_else(|| EffectKind::Exposes.on_all(), |it| ledger.effects(&it))
+            }
+        }
+    }
+}
 
 /// Returns the ruleset that every controller must support before this action can be logged.
 pub(crate) fn required_ruleset(action: &Action) -> u32 {

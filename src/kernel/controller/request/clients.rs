@@ -333,7 +333,7 @@ fn response_to(ledger: &Ledger, outcome: &Outcome) -> Response {
 }
 
 /// Returns the command for an action that needs no read first.
-fn direct_command(request: RequestKey, by: String, action: &Action) -> Option<Command> {
+pub(super) fn direct_command(request: RequestKey, by: String, action: &Action) -> Option<Command> {
     Some(match action.clone() {
         Action::Token { name, change } => Command::Token { request, by, name, change },
         Action::Freeze { groups, on, reason, for_ms, abort } => {

@@ -182,7 +182,7 @@ impl View {
         if wish.kind == SiteDrillKind::Isolation
             && self.paths.carriers(self.made).all(|it| it.mirrored.is_empty())
         {
-            warnings.push(format!("no gateway has `mirror`, so only health checks judge {plane}"));
+            warnings.push(format!("no gateway has `mirror`, so only health checks judge {plane}, and the drill cannot pass"));
         }
         if wish.kind == SiteDrillKind::Site {
             warnings.extend(self.open_findings(&plane));

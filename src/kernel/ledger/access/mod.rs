@@ -1,6 +1,7 @@
 //! Access control: tokens, roles and failed logins.
 
 pub(super) mod apply;
+pub(super) mod effect;
 pub(super) mod person;
 pub(super) mod proposer;
 pub(super) mod rewind;

@@ -6,8 +6,8 @@
 use biplane_model::{DrillId, GroupName, PlaneName, Reason, reasons};
 
 use crate::drill::SiteDrillKind;
-use crate::ledger::{Command, Evidence, Ledger, RefusalReason, TEAMS_SINCE};
-use crate::switchover::{Intervention, State, Switchover};
+use crate::ledger::{Command, Effect, EffectKind, Evidence, Ledger, RefusalReason, TEAMS_SINCE};
+use crate::switchover::Switchover;
 
 /// A drill's duty to bring a group back.
 struct OwedReturn<'a> {
@@ -113,23 +113,13 @@ impl Ledger {
         owed.find(|it| it.home == plane || self.site_drill().is_some()).map(OwedReturn::refusal)
     }
 
-    /// Returns the refusal of another command that would prevent it. A freeze is accepted, and does not
-    /// stop the return.
+    /// Returns the refusal of a command that holds a group away from where a drill must return it.
     pub(crate) fn against_keeping_away(&self, command: &Command) -> Option<RefusalReason> {
-        let mut owed = self.routes().keys().filter_map(|group| self.owed_return(group));
-        let prevented = match command {
-            Command::Drain { plane, on: true, .. } => owed.find(|it| it.home == plane),
-            Command::Intervene(it)
-                if matches!(it.what, Intervention::Abort | Intervention::Pause) =>
-            {
-                let switchover = self.switchovers().get(&it.switchover)?;
-                // Users may not be served while the return is stuck.
-                let is_running = !switchover.state.ended() && switchover.state != State::Stuck;
-                self.owed_return(&switchover.group)
-                    .filter(|it| is_running && *it.home == switchover.to)
-            }
-            _ => None,
-        };
-        prevented.map(OwedReturn::refusal)
+        self.effects(command).into_iter().find_map(|Effect { kind, on }| {
+            let EffectKind::Holds { off } = kind else { return None };
+            let held = self.routes().keys().filter(|group| on.includes(group));
+            let mut owed = held.filter_map(|group| self.owed_return(group));
+            owed.find(|it| off.as_ref().is_none_or(|off| off == it.home)).map(OwedReturn::refusal)
+        })
     }
 }

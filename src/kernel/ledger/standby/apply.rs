@@ -23,7 +23,8 @@ use crate::ledger::evacuation::command::EvacuationDrill;
 use crate::ledger::limits::{SHIFTS_AT_ONCE, SITE_DRILLS_KEPT, SITE_OBSTACLES};
 use crate::ledger::state::{Entry, Ledger};
 use crate::ledger::{
-    Applied, EvacuateCommand, EventKind, Outcome, RefusalReason, RequestKey, SCHEDULE,
+    ARBITER_SINCE, Applied, EvacuateCommand, EventKind, Outcome, RefusalReason, RequestKey,
+    SCHEDULE,
 };
 
 pub(crate) fn start_site_drill(
@@ -48,10 +49,14 @@ fn begin(
     entry.drills_started += 1;
     let is_asleep = |it: &&GroupName| ledger.is_asleep(it, &plane);
     let isolates = wish.kind == SiteDrillKind::Isolation;
+    let takes_part =
+        |it: &&GroupName| ledger.ruleset() >= ARBITER_SINCE && !(isolates && is_asleep(it));
     let drill = SiteDrill {
         id,
         kind: wish.kind,
         asleep: ledger.routes().keys().filter(|it| isolates && is_asleep(it)).cloned().collect(),
+        groups: ledger.routes().keys().filter(takes_part).cloned().collect(),
+        extent: None,
         plane,
         home,
         by,
@@ -78,6 +83,7 @@ fn begin(
         verdict: None,
         why: Reason::default(),
         findings: Vec::new(),
+        not_tested: Vec::new(),
         reasons: Reasons::default(),
     };
     let text =
@@ -155,12 +161,14 @@ pub(crate) fn on_news(ledger: &mut Ledger, entry: &mut Entry, news: StandbyNews)
                 let _ = begin(ledger, entry, SCHEDULE.to_owned(), wish, Some(at), &obstacles);
             }
         }
-        StandbyNews::CutMade { round, agents, by_hook, hosts_without_agent } => {
+        StandbyNews::CutMade { round, agents, by_hook, hosts_without_agent, extent } => {
             let Some(drill) = in_round(round) else { return };
             if drill.cut.is_some_and(|cut| cut.made.is_none()) {
                 ledger.standby.change(drill.id, |it| {
                     (it.agents, it.hosts_without_agent) = (agents, hosts_without_agent);
                     it.by_hook = by_hook;
+                    // The rounds of the search cut less.
+                    it.extent = it.extent.take().or(extent);
                 });
                 begin_wait(ledger, entry, &drill);
             }
@@ -168,6 +176,11 @@ pub(crate) fn on_news(ledger: &mut Ledger, entry: &mut Entry, news: StandbyNews)
         StandbyNews::CutFailed { drill, why } => {
             if let Some(drill) = running.filter(|it| it.id == drill && it.cut.is_some()) {
                 take_step(ledger, entry, &drill, unmade(&drill, ledger.bounded(why)));
+            }
+        }
+        StandbyNews::CutHurts { drill, group, why } => {
+            if let Some(drill) = running.filter(|it| it.id == drill && it.cut.is_some()) {
+                take_step(ledger, entry, &drill, Step::Fail(group, why));
             }
         }
         StandbyNews::Seen { round, pages, crossings } => {
@@ -261,7 +274,10 @@ fn take_step(ledger: &mut Ledger, entry: &mut Entry, drill: &SiteDrill, step: St
             ledger.standby.change(id, |it| it.findings.push(finding));
             turn_back(ledger, entry, id, Verdict::Failed, Reason::default());
         }
-        Step::Complete => turn_back(ledger, entry, id, Verdict::Succeeded, proof::passed(drill)),
+        Step::Complete => match search::incomplete_cut(drill) {
+            Some(why) => turn_back(ledger, entry, id, Verdict::Interrupted, why),
+            None => turn_back(ledger, entry, id, Verdict::Succeeded, proof::passed(drill)),
+        },
         Step::Stop(verdict, why) => turn_back(ledger, entry, id, verdict, why),
         Step::End => end(ledger, entry, id),
     }
@@ -336,7 +352,12 @@ fn end(ledger: &mut Ledger, entry: &mut Entry, id: DrillId) {
             note_drilled(ledger, group);
         }
     }
-    ledger.emit(entry, EventKind::Drill, None, reasons::ended_with_verdict(&id, &verdict, &why));
+    let text = if drill.is_unverified() && ledger.ruleset() >= ARBITER_SINCE {
+        reasons::drill_ended_unverified(&id, &why)
+    } else {
+        reasons::ended_with_verdict(&id, &verdict, &why)
+    };
+    ledger.emit(entry, EventKind::Drill, None, text);
     let ended = ledger.stamp();
     ledger.standby.change(id, |it| {
         (it.state, it.ended, it.until) = (State::Ended, Some(ended), None);

@@ -5,7 +5,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use biplane_model::{CutRound, DrillId, EvacuationId, GroupName, HolderName, Reason, WallTime};
 use serde::{Deserialize, Serialize};
 
-use crate::drill::{CarriedLoad, NamedCrossing, PageResult, Pages, SiteDrillWish};
+use crate::drill::{CarriedLoad, CutExtent, NamedCrossing, PageResult, Pages, SiteDrillWish};
 use crate::ledger::RequestKey;
 
 /// An operator's request to start an isolation drill or a site drill.
@@ -28,9 +28,14 @@ pub enum StandbyNews {
         agents: BTreeSet<HolderName>,
         by_hook: bool,
         hosts_without_agent: BTreeSet<String>,
+        /// Since ruleset 14.
+        #[serde(default, skip_serializing_if = "Option::is_none")]
+        extent: Option<CutExtent>,
     },
     /// An agent cannot make the cut, or no longer confirms it.
     CutFailed { drill: DrillId, why: Reason },
+    /// The users of the active plane are served worse since the cut. Since ruleset 14.
+    CutHurts { drill: DrillId, group: GroupName, why: Reason },
     /// The pages whose result has changed in a round, and the new crossings.
     Seen { round: CutRound, pages: Pages<PageResult>, crossings: Vec<NamedCrossing> },
     /// The plane of a site drill carries more than before.

@@ -8,8 +8,8 @@ use biplane_model::{DrillId, GroupName, PlaneName, Reason, Verdict, WallTime, re
 use serde::{Deserialize, Serialize};
 
 use crate::drill::{DrillFinding, SiteDrill, SiteDrillKind, limits};
-use crate::ledger::Ledger;
 use crate::ledger::limits::DRILLED_WITHIN;
+use crate::ledger::{ARBITER_SINCE, Ledger};
 
 /// A failure that no later drill has refuted.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -44,6 +44,10 @@ pub struct Proofs {
     pub isolated: Option<Passed>,
     /// The site drill that passed with the highest load, unless one has failed since.
     pub carried: Option<Passed>,
+    /// The last drill of each kind, if it began its test and neither passed nor found a cause. Since
+    /// ruleset 14.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub unfinished: Vec<Arc<SiteDrill>>,
 }
 
 /// How a site drill's load compares with the groups' peaks.
@@ -141,6 +145,12 @@ pub(super) fn record(ledger: &mut Ledger, drill: &Arc<SiteDrill>) {
         drill: Arc::clone(drill),
         groups: groups.collect(),
     });
+    let has_begun = drill.stayed.is_some() || drill.evacuation.is_some();
+    if has_begun && ledger.ruleset() >= ARBITER_SINCE {
+        proofs.unfinished.retain(|it| it.kind != drill.kind);
+        let is_unfinished = passed.is_none() && drill.findings.is_empty();
+        proofs.unfinished.extend(is_unfinished.then(|| Arc::clone(drill)));
+    }
     if drill.findings.iter().any(|it| it.under_cut) {
         proofs.isolated = None;
     } else if drill.cuts && passed.is_some() {

@@ -5,7 +5,9 @@
 
 use biplane_model::{GroupName, Reason, reasons};
 
-use crate::drill::{BrokenPage, CutScope, DrillFinding, NamedCrossing, PageResult, SiteDrill};
+use crate::drill::{
+    AddressFamily, BrokenPage, CutScope, DrillFinding, NamedCrossing, PageResult, SiteDrill,
+};
 
 fn broken(drill: &SiteDrill) -> impl Iterator<Item = &BrokenPage> {
     drill.broken.values().flat_map(|pages| pages.values())
@@ -81,6 +83,13 @@ pub(super) fn with_suspects(drill: &SiteDrill, what: &Reason) -> Reason {
     reasons::without_site(&drill.home, what, &Reason::default(), &drill.crossings)
 }
 
+/// Returns why the drill proves nothing, if the hosts could go around its cut.
+pub(super) fn incomplete_cut(drill: &SiteDrill) -> Option<Reason> {
+    let servers: Vec<&NamedCrossing> = drill.uncut().collect();
+    let family = AddressFamily::of(servers.first()?.crossing.server.ip());
+    Some(reasons::cut_lacks_family(&drill.home, &family.as_str(), &servers))
+}
+
 /// Returns a finding for each broken page.
 pub(super) fn findings(drill: &SiteDrill) -> Vec<DrillFinding> {
     let pages =
@@ -91,18 +100,24 @@ pub(super) fn findings(drill: &SiteDrill) -> Vec<DrillFinding> {
         under_cut: true,
         text: describe(drill, group, path, page),
     };
-    pages.map(finding).collect()
+    pages.filter(|(group, (path, _))| !drill.is_always_slow(group, path)).map(finding).collect()
 }
 
 fn describe(drill: &SiteDrill, group: &GroupName, path: &String, page: &BrokenPage) -> Reason {
-    let status = match drill.pages.get(group).and_then(|pages| pages.get(path)) {
+    let result = drill.pages.get(group).and_then(|pages| pages.get(path));
+    let status = match result {
         Some(PageResult::Fails { status }) => *status,
         _ => None,
     };
     if page.fails_uncut {
         return reasons::standby_page_broken(path, group, &drill.plane, &status);
     }
-    let what = reasons::without_site_page(path, group, &drill.plane, &status);
+    let what = match result {
+        Some(PageResult::Slow { took_ms }) => {
+            reasons::without_site_slow(path, group, &drill.plane, took_ms)
+        }
+        _ => reasons::without_site_page(path, group, &drill.plane, &status),
+    };
     let needs: Vec<&NamedCrossing> =
         drill.crossings.iter().filter(|it| page.needs.contains(&it.crossing)).collect();
     if needs.is_empty() {

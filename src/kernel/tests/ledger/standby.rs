@@ -1,8 +1,8 @@
 //! Tests of isolation drills, site drills, and the way back of an evacuation.
 
 use biplane_kernel::drill::{
-    CarriedLoad, Crossing, CutScope, NamedCrossing, PageResult, SiteDrill, SiteDrillKind,
-    SiteDrillState, SiteDrillWish, Transport,
+    AddressFamily, CarriedLoad, Crossing, CutExtent, CutScope, NamedCrossing, PageResult,
+    SiteDrill, SiteDrillKind, SiteDrillState, SiteDrillWish, Transport,
 };
 use biplane_kernel::lease::Proof;
 use biplane_model::{DrillId, EvacuationId, HolderName, Verdict};
@@ -17,11 +17,12 @@ const WORKS: PageResult = PageResult::Works;
 const BOTH: [(&str, &str); 2] = [("mail", "imap=uu"), ("shop", "web=uu")];
 
 fn healthy() -> TestLedger {
+    healthy_under(STANDBY_SINCE)
+}
+
+fn healthy_under(ruleset: u32) -> TestLedger {
     let mut book = TestLedger::empty();
-    book.log(vec![
-        Command::Raise { ruleset: STANDBY_SINCE },
-        Command::Configure(Box::new(cluster())),
-    ]);
+    book.log(vec![Command::Raise { ruleset }, Command::Configure(Box::new(cluster()))]);
     book.pass(secs(60));
     book.all_report("web=uu imap=uu");
     book
@@ -62,6 +63,10 @@ fn cut_made(book: &TestLedger) -> StandbyNews {
         agents,
         by_hook: false,
         hosts_without_agent: BTreeSet::new(),
+        extent: (book.ledger.ruleset() >= ARBITER_SINCE).then(|| CutExtent {
+            networks: ["192.0.2.0/24".parse().unwrap()].into(),
+            proved: [AddressFamily::V4].into(),
+        }),
     }
 }
 
@@ -150,6 +155,80 @@ fn broken_page_is_named_with_its_server_and_stays_open_until_it_has_passed() {
         round(&mut book, pages);
         book.pass(secs(60));
         assert_eq!((newest(&book).verdict, open_findings(&book)), (Some(Verdict::Succeeded), left));
+    }
+}
+
+#[test]
+fn isolation_drill_passes_only_the_groups_of_which_it_has_tested_a_page() {
+    let mut book = healthy_under(ARBITER_SINCE);
+    for (result, verdict, shown) in
+        [(PageResult::Unsure, None, "not verified"), (WORKS, Some(Verdict::Succeeded), "succeeded")]
+    {
+        start(&mut book, SiteDrillKind::Isolation);
+        round(&mut book, &[("/", result)]);
+        book.pass(secs(60));
+        let drill = newest(&book).shown();
+        let verdicts = ["shop", "mail", "later"].map(|it| drill.verdict_for(&group(it)));
+        assert_eq!((verdicts, drill.result()), ([verdict, None, None], shown));
+        assert!(drill.not_tested[0].starts_with("any page of mail"), "{drill:?}");
+    }
+}
+
+#[test]
+fn server_in_a_family_that_the_cut_lacks_leaves_the_drill_unfinished_until_one_passes() {
+    let mut book = healthy_under(ARBITER_SINCE);
+    let unfinished =
+        |book: &TestLedger| book.ledger.proofs(&plane("west")).unwrap().unfinished.len();
+    start(&mut book, SiteDrillKind::Isolation);
+    round(&mut book, &[("/", WORKS)]);
+    let crossing = Crossing { server: "[2001:db8::7]:389".parse().unwrap(), ..server(389) };
+    let crossings = vec![NamedCrossing { crossing, service: String::new() }];
+    let round_now = newest(&book).cut.unwrap().round;
+    tell(&mut book, StandbyNews::Seen { round: round_now, pages: BTreeMap::new(), crossings });
+    book.pass(secs(60));
+    let drill = newest(&book);
+    assert!(drill.why.to_string().starts_with("the cut covers no IPv6 address of east"));
+    assert_eq!(
+        (drill.verdict, drill.tested(&group("shop")).count()),
+        (Some(Verdict::Interrupted), 0)
+    );
+    assert_eq!(unfinished(&book), 1);
+    start(&mut book, SiteDrillKind::Isolation);
+    round(&mut book, &[("/", WORKS)]);
+    book.pass(secs(60));
+    assert_eq!(unfinished(&book), 0);
+}
+
+#[test]
+fn cut_that_hurts_users_ends_and_leaves_a_finding() {
+    let mut book = healthy_under(ARBITER_SINCE);
+    let drill = start(&mut book, SiteDrillKind::Isolation);
+    round(&mut book, &[]);
+    tell(
+        &mut book,
+        StandbyNews::CutHurts { drill, group: group("shop"), why: "writes fail".into() },
+    );
+    assert_eq!((newest(&book).cut, open_findings(&book).len()), (None, 1));
+    let verdicts = ["shop", "mail"].map(|it| newest(&book).verdict_for(&group(it)));
+    assert_eq!(verdicts, [Some(Verdict::Failed), None]);
+}
+
+#[test]
+fn slow_page_is_a_finding_unless_it_is_slow_without_the_cut_too() {
+    let slow = PageResult::Slow { took_ms: 2_000 };
+    for (uncut, findings) in [(WORKS, 1), (slow, 0)] {
+        let mut book = healthy_under(ARBITER_SINCE);
+        start(&mut book, SiteDrillKind::Isolation);
+        round(&mut book, &[("/search", slow)]);
+        book.pass(secs(60));
+        while newest(&book).cut.is_some() {
+            round(&mut book, &[("/search", uncut)]);
+            book.pass(secs(20));
+        }
+        assert_eq!(
+            (open_findings(&book).len(), newest(&book).tested(&group("shop")).count()),
+            (findings, 0)
+        );
     }
 }
 

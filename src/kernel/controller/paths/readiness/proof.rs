@@ -1,12 +1,12 @@
 //! The readiness checks that rest on drills.
 
-use biplane_model::{PlaneName, Reason, ReasonKind, WallTime, reasons};
+use biplane_model::{PlaneName, Reason, ReasonKind, Verdict, WallTime, reasons};
 
 use super::super::finding::{Finding, ReadinessResult, ReadinessTopic};
 use super::super::survey::Survey;
 use super::{Inspector, Subject};
 use crate::drill::limits::{CROSSING_KEPT, PEAK_DAYS};
-use crate::drill::{CarriedLoad, PageResult, SiteDrillKind};
+use crate::drill::{CarriedLoad, PageResult, SiteDrill, SiteDrillKind};
 use crate::ledger::{Ledger, OpenFinding, Passed};
 
 const ISOLATE: &str =
@@ -54,6 +54,9 @@ impl Inspector<'_> {
                 "repair the cause, and run `biplane drill start GROUP`",
             ));
         }
+        let unfinished = proofs.into_iter().flat_map(|it| &it.unfinished);
+        let involves = |drill: &&_| SiteDrill::involves(drill, group.name);
+        findings.extend(unfinished.map(|it| &**it).filter(involves).map(not_finished));
         if let Some(passed) = proofs.and_then(|it| it.isolated.as_ref()) {
             findings.push(self.isolated(group, passed));
         }
@@ -91,7 +94,11 @@ impl Inspector<'_> {
         let what = match (drill.kind, pages) {
             (SiteDrillKind::Site, _) if had_users => "served its users".to_owned(),
             (SiteDrillKind::Site, _) => "passed its health checks".to_owned(),
-            (_, 0) => "passed its health checks, and got no copies of requests,".to_owned(),
+            (_, 0) => {
+                let text = reasons::isolation_no_page(group.name, &drill.plane, &drill.id);
+                let advice = "set `mirror` for its routes and repeat the drill, or run `biplane drill site --cut`";
+                return Finding::unproven(ReadinessTopic::Standby, text, advice);
+            }
             (_, 1) => "served 1 page".to_owned(),
             (_, pages) => format!("served {pages} pages"),
         };
@@ -107,12 +114,23 @@ impl Inspector<'_> {
         );
         if drill.by_hook {
             Finding::note(ReadinessTopic::Standby, reasons::isolation_by_hook(&text))
-        } else if uncut.is_empty() {
+        } else if uncut.is_empty() && drill.extent.as_ref().is_none_or(|it| !it.proved.is_empty()) {
             Finding::ok(ReadinessTopic::Standby, text.to_string())
         } else {
             Finding::note(ReadinessTopic::Standby, text)
         }
     }
+}
+
+fn not_finished(drill: &SiteDrill) -> Finding {
+    let verdict = drill.verdict.unwrap_or(Verdict::Interrupted);
+    let text = reasons::site_drill_unfinished(&drill.kind, &drill.id, &verdict, &drill.why);
+    let advice = match drill.kind {
+        SiteDrillKind::Isolation => "run `biplane drill isolate PLANE` again",
+        SiteDrillKind::Site => "run `biplane drill site PLANE` again",
+    };
+    // Whoever started the drill has seen its end, and a scheduled one has its own alarm.
+    Finding::no(ReadinessTopic::Standby, text, advice).quiet_if(true)
 }
 
 fn still_open(open: &OpenFinding, now: WallTime) -> Finding {
@@ -148,6 +166,13 @@ pub(super) fn of_plane(survey: &Survey<'_>, plane: usize, now: WallTime) -> Vec<
             findings.push(Finding::note(ReadinessTopic::Agents, text));
         }
     }
+    for agent in survey.agents_on(plane).chain(survey.agents_on(other)) {
+        if let Some(percent) = agent.report.conntrack_percent {
+            let text = reasons::conntrack_filling(&agent.report.agent, &percent);
+            let advice = "raise net.netfilter.nf_conntrack_max on that host";
+            findings.push(Finding { advice, ..Finding::note(ReadinessTopic::Agents, text) });
+        }
+    }
     let proofs = survey.ledger.proofs(plane);
     let passed = proofs.and_then(|it| it.isolated.as_ref());
     let mut untested = survey.crossings(plane, CROSSING_KEPT);
@@ -170,19 +195,18 @@ pub(super) fn of_plane(survey: &Survey<'_>, plane: usize, now: WallTime) -> Vec<
 
 /// Judges whether a plane has carried the peak of all groups. Returns `None` if there is no peak.
 fn capacity(ledger: &Ledger, plane: &PlaneName, now: WallTime) -> Option<Finding> {
+    // Only a note, so that an ordinary drill is enough to verify a group.
+    let not_shown =
+        |text: Reason| Finding { advice: CARRY, ..Finding::note(ReadinessTopic::Users, text) };
     let carried = ledger.proofs(plane).and_then(|it| it.carried.as_ref());
     let Some(Passed { at, drill, .. }) = carried else {
         let has_peak = ledger.peaks().values().any(|it| it.highest(now) > 0);
         let text = reasons::capacity_never_shown(plane);
-        return has_peak.then(|| Finding::unproven(ReadinessTopic::Users, text, CARRY));
+        return has_peak.then(|| not_shown(text));
     };
     let (share, when) = (ledger.peak_share(drill, now)?, ago(*at, now));
     if ledger.has_expired(*at, now) {
-        return Some(Finding::unproven(
-            ReadinessTopic::Users,
-            reasons::capacity_expired(plane, &when),
-            CARRY,
-        ));
+        return Some(not_shown(reasons::capacity_expired(plane, &when)));
     }
     let (lowest, group) = &share.least;
     let least = (!share.is_enough() && *lowest < share.percent)
@@ -192,7 +216,7 @@ fn capacity(ledger: &Ledger, plane: &PlaneName, now: WallTime) -> Option<Finding
     Some(if share.is_enough() {
         Finding::ok(ReadinessTopic::Users, text.to_string())
     } else {
-        Finding { advice: CARRY, ..Finding::note(ReadinessTopic::Users, text) }
+        not_shown(text)
     })
 }
 

@@ -101,3 +101,21 @@ fn order_to_rebuild_the_standby_ends_with_its_promotion() {
     assert!(book.promotes(id, fence));
     assert_eq!(published(&book), None);
 }
+
+#[test]
+fn order_holds_the_group_unless_it_only_ends_another() {
+    let mut book = TestLedger::with_concerns();
+    book.log(vec![Command::Raise { ruleset: ARBITER_SINCE }]);
+    let holds = |wish| {
+        let order = biplane_kernel::controller::Action::Order {
+            group: group("shop"),
+            wish,
+            reason: String::new(),
+        };
+        order.effects(&book.ledger)[0].kind == EffectKind::Holds { off: None }
+    };
+    assert_eq!(
+        [maintain_west(), OrderWish::Rebuild, OrderWish::End].map(holds),
+        [true, true, false]
+    );
+}

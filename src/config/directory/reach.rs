@@ -1,0 +1,106 @@
+//! Finds what a team's file does beyond its team. Earlier releases accepted all of it, so these are
+//! warnings.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use biplane_kernel::ledger::Cluster;
+use biplane_model::{GroupName, TeamName};
+
+use crate::Places;
+
+/// The top-level tables that are settings of the whole cluster.
+const OF_CLUSTER: [&str; 9] = [
+    "comparison",
+    "controllers",
+    "goals",
+    "members",
+    "observers",
+    "planes",
+    "references",
+    "site_drills",
+    "timing",
+];
+
+/// A table that acts on groups.
+struct Reach<'a> {
+    keys: [&'a str; 2],
+    /// Absent if it acts on all.
+    groups: Option<Vec<&'a GroupName>>,
+    verb: &'static str,
+}
+
+fn tables(cluster: &Cluster) -> impl Iterator<Item = Reach<'_>> {
+    let freezes = cluster.freezes.iter().map(|(name, it)| Reach {
+        keys: ["freezes", name.as_str()],
+        groups: (!it.groups.is_empty()).then(|| it.groups.iter().collect()),
+        verb: "freezes",
+    });
+    let receivers = cluster.notify.iter().map(|(name, it)| Reach {
+        keys: ["notify", name.as_str()],
+        groups: it.audience.is_limited().then(|| {
+            cluster.groups.keys().filter(|group| it.audience.serves(cluster, group)).collect()
+        }),
+        verb: "gets the alarms of",
+    });
+    let devices = cluster.devices.iter().map(|(name, it)| Reach {
+        keys: ["devices", name.as_str()],
+        groups: (!it.groups.is_empty()).then(|| it.groups.iter().collect()),
+        verb: "fences",
+    });
+    let rules = cluster.rules.iter().map(|(name, it)| Reach {
+        keys: ["rules", name.as_str()],
+        groups: Some(it.of.iter().collect()),
+        verb: "can hold",
+    });
+    let routes = cluster.routes.iter().map(|(name, it)| Reach {
+        keys: ["routes", name.as_str()],
+        groups: Some(vec![&it.group]),
+        verb: "takes part in the moves of",
+    });
+    freezes.chain(receivers).chain(devices).chain(rules).chain(routes)
+}
+
+/// Returns a warning for each table outside the head that reaches further than its file's teams.
+pub(crate) fn warnings(cluster: &Cluster, places: &Places<'_>) -> Vec<String> {
+    let Some(head) = places.written(&["cluster"]).first().map(|it| it.file) else {
+        return Vec::new();
+    };
+    let outside_head = |keys: &[&str]| {
+        let mut all = places.written(keys);
+        all.retain(|it| it.file != head);
+        all
+    };
+    let mut warnings = Vec::new();
+    for table in OF_CLUSTER {
+        warnings.extend(outside_head(&[table]).iter().map(|place| {
+            format!("{place}: `{table}` is a setting of the whole cluster: move it to {head}")
+        }));
+    }
+    let mut teams_of: BTreeMap<&str, BTreeSet<&TeamName>> = BTreeMap::new();
+    for (name, team) in
+        cluster.groups.iter().filter_map(|(name, it)| Some((name, it.team.as_ref()?)))
+    {
+        for place in outside_head(&["groups", name.as_str()]) {
+            teams_of.entry(place.file).or_default().insert(team);
+        }
+    }
+    for Reach { keys, groups, verb } in tables(cluster) {
+        let Some(place) = outside_head(&keys).into_iter().next() else { continue };
+        let table = keys.join(".");
+        let Some(groups) = groups else {
+            warnings.push(format!(
+                "{place}: `{table}` {verb} all groups: name this file's own with `groups`, or move it to {head}"
+            ));
+            continue;
+        };
+        let foreign = teams_of.get(place.file).and_then(|own| {
+            groups
+                .iter()
+                .find_map(|it| Some((it, cluster.team_of(it).filter(|it| !own.contains(it))?)))
+        });
+        warnings.extend(foreign.map(|(group, team)| {
+            format!("{place}: `{table}` {verb} group `{group}` of team {team}: leave that out, or move it to {head}")
+        }));
+    }
+    warnings
+}
