@@ -32,7 +32,7 @@ const LISTED: &[(&str, &str, &str)] = &[
     ("docs/index", "cargo install", BY_HAND),
     ("files", "biplane files list", STORES),
     ("files", "mkdir -p", STORES),
-    ("files", "btrfs subvolume", "not run in CI: see `tests/campaign production gitea hooks`"),
+    ("files", "btrfs subvolume", STORES),
     ("docs/concepts", "controllers a, b, c", NOTATION),
     ("drivers", "biplane driver --check", "run by tests/it/drivers"),
     ("drivers", "systemctl enable", "run by tests/it/cluster/systemd.rs"),

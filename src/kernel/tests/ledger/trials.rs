@@ -166,6 +166,7 @@ fn trial_without_steps_is_repeated_only_with_approval() {
     east_fails(&mut book, QUARTER, 2, false);
     assert_eq!(decide(&mut book, "web=uu", "west"), []);
     let id = finish(&mut book);
+    book.pass(secs(10));
     book.log(vec![worse(id)]);
     book.carry_out("web=uu");
     book.pass(secs(120));
