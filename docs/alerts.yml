@@ -133,7 +133,7 @@ groups:
       - alert: BiplaneBudgetUsedUp
         expr: max by (cluster, kind) (biplane_alarms{kind="budget"} and on (instance, job) biplane_quorum == 1) > 0
         for: 0s
-        labels: { severity: page }
+        labels: { severity: ticket }
         annotations:
           summary: 'A group has used up its budget of automatic switchovers.'
           description: 'It does not fail over automatically until the time window of the budget is over.'
@@ -266,6 +266,14 @@ groups:
           summary: 'A plane fails or refuses requests, and few users are known to notice.'
           description: 'Retries hide the failures, only a few clients have them, or the other plane cannot show that they are a fault.'
           action: 'Run `biplane alarms`; it says which requests: docs/guides/partial-outages.md.'
+      - alert: BiplaneWork
+        expr: max by (cluster, kind) (biplane_alarms{kind="work"} and on (instance, job) biplane_quorum == 1) > 0
+        for: 0s
+        labels: { severity: ticket }
+        annotations:
+          summary: 'A site is away for announced work, or its plane is excluded.'
+          description: 'No group can fail over to it. What is still away when the work ends will page.'
+          action: 'Run `biplane alarms`; it says who works there: docs/guides/reboot.md.'
       - alert: BiplaneFailover
         expr: max by (cluster, kind) (biplane_alarms{kind="failover"} and on (instance, job) biplane_quorum == 1) > 0
         for: 0s

@@ -94,6 +94,20 @@ pub struct DrainBody {
     pub for_ms: Option<u64>,
 }
 
+/// Body of `POST /v1/sites/{name}/work`.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schemas", derive(schemars::JsonSchema))]
+#[serde(deny_unknown_fields)]
+pub struct WorkBody {
+    /// How long the work lasts, in milliseconds. If absent, the work ends now.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    #[cfg_attr(feature = "schemas", schemars(range(min = 1, max = 31_536_000_000_u64)))]
+    pub for_ms: Option<u64>,
+    /// What is done.
+    #[serde(default)]
+    pub reason: String,
+}
+
 /// The response to an accepted switch.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[cfg_attr(feature = "schemas", derive(schemars::JsonSchema))]
@@ -328,6 +342,20 @@ pub(super) async fn drain(
     let plane = plane_name(&state, &name)?;
     let for_ms = span(on, for_ms)?;
     let action = Action::Drain { plane, on, reason: reason(why)?, for_ms };
+    command(&state, &principal, action).await
+}
+
+/// `POST /v1/sites/{name}/work`.
+pub(super) async fn work(
+    State(state): State<Arc<ApiState>>,
+    principal: Caller,
+    Named(name): Named,
+    payload: Payload,
+) -> Result<Response, Problem> {
+    let WorkBody { for_ms, reason: why } = payload.json(BODY_BYTES).await?;
+    let site = biplane_model::SiteName::new(&name)
+        .map_err(|_| super::read::no_such("site", &name, "/v1/status"))?;
+    let action = Action::Work { site, for_ms: span(true, for_ms)?, reason: reason(why)? };
     command(&state, &principal, action).await
 }
 

@@ -86,7 +86,9 @@ pub use chart::{
     Chart, ChartHealth, ChartMark, ChartSeries, ChartValues, HealthPeriod, MarkKind, Period,
     Recorded,
 };
-pub use command::{AcceptedBody, AskedBody, CertifyBody, DrainBody, FreezeBody, SwitchBody};
+pub use command::{
+    AcceptedBody, AskedBody, CertifyBody, DrainBody, FreezeBody, SwitchBody, WorkBody,
+};
 pub use config::{ConfigBody, ConfigOrigin, ConfigWish, ConfiguredBody, ReadConfig};
 pub use console::{ConsoleFile, LoginLink, Whoami};
 pub use database::{MaintenanceBody, RejoinBody, StandbyBody};

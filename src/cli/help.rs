@@ -36,7 +36,7 @@ const ADVANCED: &[Section] = &[
     Section { title: "Look closer", commands: &["events", "pending", "compare", "dependencies"] },
     Section {
         title: "Move traffic",
-        commands: &["switchover", "shift", "evacuate", "exclude", "include"],
+        commands: &["switchover", "shift", "work", "evacuate", "exclude", "include"],
     },
     Section { title: "Test a policy", commands: &["simulate", "replay", "backtest"] },
     Section { title: "Run", commands: &["driver", "observer", "mcp"] },

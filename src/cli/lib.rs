@@ -164,6 +164,8 @@ pub enum Command {
     Undrain(operate::freeze::UndrainArgs),
     /// Switch every group away from a plane, and exclude it as a target
     Evacuate(operate::evacuate::EvacuateArgs),
+    /// Prepare a reboot: empty a site, and page nobody for it
+    Work(operate::work::WorkArgs),
     /// Show whether groups could fail over now, and what to do if not
     Ready(inspect::ready::ReadyArgs),
     /// Explain why a group switched or did not
@@ -339,6 +341,7 @@ fn run(command: Command, context: &Context) -> Result<Exit, Failure> {
         Command::Thaw(args) => operate::freeze::thaw(args, context),
         Command::Drain(args) => operate::freeze::drain(args, context),
         Command::Undrain(args) => operate::freeze::undrain(args, context),
+        Command::Work(args) => operate::work::run(args, context),
         Command::Evacuate(args) => operate::evacuate::run(args, context),
         Command::Explain(args) => inspect::explain::run(&args, context),
         Command::Ready(args) => inspect::ready::run(&args, context),

@@ -171,7 +171,7 @@ tests:
         exp_samples: []
       - expr: count by (alertname, severity) (ALERTS{alertname="BiplaneBudgetUsedUp",alertstate="firing"})
         eval_time: 6m
-        exp_samples: [{ labels: '{alertname="BiplaneBudgetUsedUp",severity="page"}', value: 1 }]
+        exp_samples: [{ labels: '{alertname="BiplaneBudgetUsedUp",severity="ticket"}', value: 1 }]
   - name: BiplanePlaneUnstable
     interval: 15s
     input_series:
@@ -448,6 +448,18 @@ tests:
       - expr: count by (alertname, severity) (ALERTS{alertname="BiplaneAnswers",alertstate="firing"})
         eval_time: 7m
         exp_samples: [{ labels: '{alertname="BiplaneAnswers",severity="ticket"}', value: 1 }]
+  - name: BiplaneWork
+    interval: 15s
+    input_series:
+      - { series: 'biplane_alarms{job="biplane",instance="a",kind="work"}', values: '0x20 1x300' }
+      - { series: 'biplane_quorum{job="biplane",instance="a"}', values: '1x400' }
+    promql_expr_test:
+      - expr: count by (alertname, severity) (ALERTS{alertname="BiplaneWork",alertstate="firing"})
+        eval_time: 4m
+        exp_samples: []
+      - expr: count by (alertname, severity) (ALERTS{alertname="BiplaneWork",alertstate="firing"})
+        eval_time: 7m
+        exp_samples: [{ labels: '{alertname="BiplaneWork",severity="ticket"}', value: 1 }]
   - name: BiplanePublicCertificate
     interval: 15s
     input_series:

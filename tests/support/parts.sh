@@ -299,6 +299,7 @@ part slowdowns $CAMPAIGNS alone 'build tools' tests/campaign slowdowns 2 20 --bi
 part mediawiki $CAMPAIGNS alone 'build tools' tests/campaign production mediawiki --moves 4 --binary "$biplane"
 part gitea-hooks $CAMPAIGNS alone 'build tools' tests/campaign production gitea hooks --binary "$biplane"
 part standby $CAMPAIGNS alone 'build tools' tests/campaign production standby --binary "$biplane"
+part on-call $CAMPAIGNS alone 'build tools' tests/campaign production on-call --binary "$biplane"
 part firewalls $CAMPAIGNS alone 'build tools' tests/campaign production firewalls --binary "$biplane"
 for benchmark in 'outage 1' 'decision 5' 'console 1' 'grants 5' 'comparison-cost 1' 'endurance 1 2000' 'scale 1 2000' 'load 1'; do
     # shellcheck disable=SC2086 # a name and its numbers

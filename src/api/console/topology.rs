@@ -139,6 +139,7 @@ impl Topology {
             let own = open.iter().filter(|it| it.group == *name);
             group.asks = own.filter_map(|it| view.ask(it.id)).collect();
             group.switchover = switchover.as_ref().and_then(|id| view.switchover(id));
+            group.cure = group.row.unhealthy.then(|| view.ledger.cure(name)).flatten();
             group.failed_checks = first_failed_checks(view, name).collect();
             let Some(readiness) = view.group_readiness(view.made, name) else { continue };
             // The switchover of an exclusive group stops it, so a failed check says nothing about

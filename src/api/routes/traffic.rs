@@ -113,6 +113,11 @@ pub(super) fn groups() -> Vec<Route> {
             .takes::<DrainBody>()
             .done()
             .problems(COMMAND),
+        post("/v1/sites/{name}/work", OPERATE, command::work)
+            .about("Announce work at a site, or end it. Its plane is excluded meanwhile; its groups do not move")
+            .takes::<command::WorkBody>()
+            .done()
+            .problems(COMMAND),
     ]
 }
 

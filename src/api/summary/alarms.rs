@@ -68,8 +68,18 @@ fn of_kind(alike: &[&AlarmStatus]) -> Finding {
         AlarmKind::PathBroken => Severity::Critical,
         _ => alike.iter().map(|it| severity(it)).min().unwrap_or(Severity::Warning),
     };
-    let next = "`biplane alarms` shows the details; an alarm ends soon after its cause is gone";
-    let mut finding = Finding::new(Kind::Alarm, severity, title, next);
+    let (command, effect) = match first.kind {
+        AlarmKind::Budget => (
+            format!("biplane ack {}", first.id),
+            "starts a new budget; find out first why the group moved so often",
+        ),
+        _ => (
+            "biplane alarms".to_owned(),
+            "shows the details; an alarm ends soon after its cause is gone",
+        ),
+    };
+    let mut finding = Finding::new(Kind::Alarm, severity, title, format!("`{command}` {effect}"))
+        .advising(&command, None);
     let CurrentProblem { details, groups, alarms, .. } = &mut finding.problem;
     details.extend(alike.iter().take(DETAILS_SHOWN).map(|it| it.text.clone()));
     alarms.extend(alike.iter().map(|it| it.id));
@@ -109,11 +119,11 @@ const fn title(kind: AlarmKind) -> &'static str {
         AlarmKind::DeviceFailed => "Fencing device failed",
         AlarmKind::Lag => "Replication lag high or unknown",
         AlarmKind::Drill => "Drill needs attention",
-        AlarmKind::Agent => "Agent needs attention",
+        AlarmKind::Agent => "Agent silent or its service failed",
         AlarmKind::Standby => "Standby unhealthy",
         AlarmKind::Failover => "Automatic switchover",
         AlarmKind::Check => "Health check cannot run",
-        AlarmKind::DnsBehind => "DNS server has an old route",
+        AlarmKind::DnsBehind => "DNS server silent or behind",
         AlarmKind::Ahead => "Gateway ahead of the cluster",
         AlarmKind::Backup => "Backup failed or too old",
         AlarmKind::Restore => "Restore needs a review",
@@ -130,6 +140,7 @@ const fn title(kind: AlarmKind) -> &'static str {
         AlarmKind::UsersFail => "Users' requests fail",
         AlarmKind::PublicCertificate => "Certificate for users ends",
         AlarmKind::Answers => "Requests fail or are refused",
+        AlarmKind::Work => "Announced work",
         AlarmKind::More => "Too many alarms to list",
     }
 }

@@ -61,6 +61,8 @@ fn joined(facts: &Facts<'_>, alike: &[Case<'_>], is_partial: bool) -> Finding {
     let title = fault.title(&Subject { words, is_plural });
     let next = if is_plural { remedy.for_many(group) } else { remedy.for_one(group) };
     let mut finding = Finding::new(fault.kind(), fault.severity(), title, next);
+    finding = finding.advising(&remedy.command(group), None);
+    finding.cures = matches!(remedy, Remedy::Cure(_));
     finding.site = fault.failed_plane().and_then(|plane| facts.site_of(plane));
     finding.problem.groups = groups;
     finding.problem.details = if is_plural { examples(alike) } else { details.clone() };
@@ -181,7 +183,8 @@ impl<'a> Judge<'a> {
         let health = &self.row.health;
         let is_down = health.values().all(|it| it.verdict == Verdict::Down && it.sleep.is_none());
         let evidence = health.keys().filter_map(|plane| self.evidence(plane));
-        is_down.then(|| self.case(Fault::DownOnBoth, Remedy::RepairEither).with(evidence))
+        let remedy = self.group.cure.clone().map_or(Remedy::RepairEither, Remedy::Cure);
+        is_down.then(|| self.case(Fault::DownOnBoth, remedy).with(evidence))
     }
 
     fn failover_request(&self) -> Option<Case<'a>> {
@@ -217,7 +220,11 @@ impl<'a> Judge<'a> {
     fn unhealthy(&self) -> Option<Case<'a>> {
         let Self { facts, row, .. } = self;
         let outage = Outage::of(row)?;
-        let remedy = Remedy::of_outage(facts, row, &outage);
+        let remedy = self
+            .group
+            .cure
+            .clone()
+            .map_or_else(|| Remedy::of_outage(facts, row, &outage), Remedy::Cure);
         let kinds = [AlarmKind::UsersFail, AlarmKind::Answers];
         let why = match kinds.into_iter().find_map(|kind| facts.alarm_of(&row.name, kind)) {
             _ if row.decision == DecisionKind::Hold => {

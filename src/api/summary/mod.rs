@@ -18,7 +18,7 @@ use std::collections::BTreeMap;
 use biplane_kernel::controller::{
     AlarmStatus, AskStatus, GroupRow, Overview, ReadinessCheck, SwitchoverRecord,
 };
-use biplane_kernel::ledger::{AlarmKind, ApprovalState};
+use biplane_kernel::ledger::{AlarmKind, ApprovalState, Cure};
 use biplane_kernel::switchover::FailedCheck;
 use biplane_model::{AlarmId, GroupName, PlaneName, SiteName, TeamName, WallTime, labelled, named};
 use serde::{Deserialize, Serialize};
@@ -106,8 +106,22 @@ pub struct CurrentProblem {
     pub groups: Vec<GroupName>,
     /// The operator's next step.
     pub next: String,
+    /// The command of that step, if it has one. Later steps may follow.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub command: Option<AdvisedCommand>,
     /// The open alarms that have this cause.
     pub alarms: Vec<AlarmId>,
+}
+
+/// A command that can be typed as it is.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schemas", derive(schemars::JsonSchema))]
+pub struct AdvisedCommand {
+    /// The program and its arguments.
+    pub arguments: Vec<String>,
+    /// The host on which to run it, such as `the host of controller a`. Absent for any client of the API.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub host: Option<String>,
 }
 
 /// How to present an alarm.
@@ -159,6 +173,8 @@ pub(crate) struct GroupFacts<'a> {
     pub(crate) broken_path: Option<BrokenPath>,
     /// The first failed health check on each plane.
     pub(crate) failed_checks: Vec<FailedCheck>,
+    /// The command that ends its outage.
+    pub(crate) cure: Option<Cure>,
 }
 
 #[derive(Debug)]
@@ -196,6 +212,7 @@ impl<'a> Facts<'a> {
             obstacle: None,
             broken_path: None,
             failed_checks: Vec::new(),
+            cure: None,
         };
         let groups = rows.into_values().map(of_row).collect();
         Self { overview, scope, alarms, groups, routed: Vec::new(), now: None }
@@ -242,6 +259,8 @@ struct Finding {
     site: Option<SiteName>,
     /// The sites or processes that it is about, as alarms name them.
     subjects: Vec<String>,
+    /// Whether its command can end an outage.
+    cures: bool,
     problem: CurrentProblem,
 }
 
@@ -254,9 +273,17 @@ impl Finding {
             details: Vec::new(),
             groups: Vec::new(),
             next: next.into(),
+            command: None,
             alarms: Vec::new(),
         };
-        Self { kind, site: None, subjects: Vec::new(), problem }
+        Self { kind, site: None, subjects: Vec::new(), cures: false, problem }
+    }
+
+    /// No argument of a command has a space, because names have none.
+    fn advising(mut self, line: &str, host: Option<String>) -> Self {
+        let arguments = line.split(' ').map(str::to_owned).collect();
+        self.problem.command = Some(AdvisedCommand { arguments, host });
+        self
     }
 }
 
@@ -269,7 +296,10 @@ impl Summary {
             findings.extend(group::findings(facts));
         }
         alarms::assign(&facts.alarms, &mut findings);
-        findings.sort_by_key(|it| (it.problem.severity, it.kind));
+        // The outage of a database explains that of its callers, and only its own has a cure.
+        findings.sort_by_key(|it| {
+            (it.problem.severity, it.kind > Kind::Approval && !it.cures, it.kind)
+        });
         let headline = headline(facts, &findings);
         let mut problems = gather_at_lost_sites(findings);
         let alarms = facts.overview.alarms.iter().map(|it| alarms::label(it, &problems)).collect();
@@ -300,6 +330,9 @@ fn gather_at_lost_sites(findings: Vec<Finding>) -> Vec<CurrentProblem> {
             lost.alarms.extend(problem.alarms);
             if problem.severity == Severity::Critical {
                 lost.details.extend(problem.details.into_iter().take(1));
+                if steps.is_empty() {
+                    lost.command = problem.command;
+                }
                 steps.push(problem.next);
             }
         }

@@ -67,33 +67,36 @@ fn lost_site(site: SiteName) -> Finding {
 fn lost_controller(MemberStatus { name, site, kind, .. }: &MemberStatus) -> Finding {
     let what = if *kind == ObserverKind::Standalone { "Observer" } else { "Controller" };
     let title = format!("{what} {name} is unreachable");
-    let next = format!(
-        "check that `biplane {}` runs on its host at site {site}, and read its log",
-        what.to_lowercase()
-    );
+    let unit = if *kind == ObserverKind::Standalone { "biplane-observer" } else { "biplane-node" };
+    let command = format!("systemctl status {unit}");
+    let next =
+        format!("on its host at site {site}, `{command}` shows whether it runs, and its log");
+    let host = format!("the host of {} {name}", what.to_lowercase());
     Finding {
         site: Some(site.clone()),
         subjects: vec![name.to_string()],
         ..Finding::new(Kind::Controller, Severity::Warning, title, next)
+            .advising(&command, Some(host))
     }
 }
 
 fn silent_gateways(alike: &[&GatewayRow]) -> Finding {
     let GatewayRow { name, driver, site, .. } = alike[0];
     let subjects: Vec<String> = alike.iter().map(|it| it.name.to_string()).collect();
-    let (what, command) =
-        if *driver { ("Driver target", "driver") } else { ("Gateway", "gateway") };
+    let (what, unit) =
+        if *driver { ("Driver target", "biplane-driver") } else { ("Gateway", "biplane-gateway") };
+    let (command, host) = (format!("systemctl status {unit}"), format!("the host of {name}"));
     let title = match &subjects[..] {
         [only] => format!("{what} {only} has stopped reporting"),
         all => format!("{what}s {} have stopped reporting", all.join(", ")),
     };
     let next = format!(
-        "check that `biplane {command}` runs and reaches the controllers; if it is gone for good, run \
+        "on its host, `{command}` shows whether it runs and reaches the controllers; if it is gone for good, run \
          `biplane gateway remove {name}`"
     );
     Finding {
         site: site.clone(),
         subjects,
-        ..Finding::new(Kind::Gateway, Severity::Warning, title, next)
+        ..Finding::new(Kind::Gateway, Severity::Warning, title, next).advising(&command, Some(host))
     }
 }

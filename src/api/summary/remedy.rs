@@ -1,8 +1,10 @@
 //! The operator's next step for each fault of a group.
 
+use std::mem::discriminant;
+
 use biplane_kernel::controller::{GroupRow, ReadinessCheck};
 use biplane_kernel::lease::OrderKind;
-use biplane_kernel::ledger::{AlarmKind, Mode};
+use biplane_kernel::ledger::{AlarmKind, Cure, Mode};
 use biplane_kernel::policy::DecisionKind;
 use biplane_kernel::switchover::Sleep;
 use biplane_model::{AskId, GroupName, PlaneName, Reason, ReasonKind, ServiceName};
@@ -12,6 +14,7 @@ use super::{Facts, is_same_finding};
 
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(super) enum Remedy {
+    Cure(Cure),
     ApproveFailover,
     Answer(AskId),
     Retry { switchover: String },
@@ -30,7 +33,7 @@ pub(super) enum Remedy {
     Thaw,
     Include(PlaneName),
     Override { rule: String },
-    WaitOrSwitch,
+    ExplainHold,
     ReadLogs(PlaneName),
     CountAgain { moved: GroupName },
     Compare,
@@ -39,7 +42,8 @@ pub(super) enum Remedy {
 }
 
 impl Remedy {
-    /// Chooses the remedy for an unhealthy group that has no approval request and no switchover.
+    /// Chooses the remedy for an unhealthy group that has no approval request and no switchover, when the
+    /// arbiter has no cure or cannot be asked.
     pub(super) fn of_outage(facts: &Facts<'_>, row: &GroupRow, outage: &Outage) -> Self {
         let held = facts.alarm_of(&row.name, AlarmKind::Held);
         let held = held.map(|alarm| alarm.reasons.reason("text", &alarm.text));
@@ -76,7 +80,7 @@ impl Remedy {
             _ if row.frozen.is_some() && row.mode == Mode::Auto => Self::Thaw,
             _ if let Some(rule) = holding_rule(&holds) => Self::Override { rule },
             _ if row.mode == Mode::Observe => Self::Switch { from },
-            _ => Self::WaitOrSwitch,
+            _ => Self::ExplainHold,
         }
     }
 
@@ -90,6 +94,11 @@ impl Remedy {
             | (Self::Retry { .. }, Self::Retry { .. })
             | (Self::Resume { .. }, Self::Resume { .. })
             | (Self::Follow { .. }, Self::Follow { .. }) => true,
+            (Self::Cure(Cure::Switch(one)), Self::Cure(Cure::Switch(other))) => {
+                (&one.to, one.is_forced, one.loses_data)
+                    == (&other.to, other.is_forced, other.loses_data)
+            }
+            (Self::Cure(one), Self::Cure(other)) => discriminant(one) == discriminant(other),
             _ => self == other,
         }
     }
@@ -97,95 +106,130 @@ impl Remedy {
     /// Words the remedy for several groups, of which `first` serves as the example.
     pub(super) fn for_many(&self, first: &GroupName) -> String {
         match self {
-            Self::ApproveFailover => "`biplane pending` lists the requests; allow some with \
-                 `biplane approve GROUP...`, or all with `biplane approve --all`"
-                .to_owned(),
+            Self::ApproveFailover => format!(
+                "`biplane approve {first}` allows one failover, and `biplane approve --all` all; `biplane pending` lists the requests"
+            ),
             Self::Switch { from } => format!(
                 "`biplane switch {first}` moves one group, and `biplane evacuate {from}` every group on {from}"
             ),
-            Self::Answer(_)
+            Self::Cure(_)
+            | Self::Answer(_)
             | Self::Retry { .. }
             | Self::Resume { .. }
             | Self::EndMaintenance { .. }
             | Self::AcceptLoss { .. }
             | Self::Thaw
-            | Self::Override { .. }
-            | Self::WaitOrSwitch => format!("{}; likewise for the others", self.for_one(first)),
+            | Self::Override { .. } => format!("{}; likewise for the others", self.for_one(first)),
             _ => self.for_one(first),
         }
     }
 
-    pub(super) fn for_one(&self, name: &GroupName) -> String {
-        let by_hand = format!("`biplane switch {name}` moves it now");
-        let checks = format!("`biplane explain {name}` shows the failing checks");
+    /// Returns the first command of the remedy.
+    pub(super) fn command(&self, name: &GroupName) -> String {
         match self {
-            Self::ApproveFailover => format!(
-                "`biplane approve {name}` allows the failover, `biplane deny {name}` refuses it"
-            ),
-            Self::Answer(id) => format!(
-                "read the request with `biplane pending`, then run `biplane approve {id}` or `biplane deny {id}`"
-            ),
-            Self::Retry { switchover } => {
-                format!("fix the cause, then run `biplane switchover retry {switchover}`")
+            Self::Cure(cure) => cure.arguments().join(" "),
+            Self::ApproveFailover => format!("biplane approve {name}"),
+            Self::Answer(_) => "biplane pending".to_owned(),
+            Self::Retry { switchover } => format!("biplane switchover retry {switchover}"),
+            Self::Resume { switchover } => format!("biplane switchover resume {switchover}"),
+            Self::Unblock | Self::RepairEither | Self::Repair(_) | Self::ExplainHold => {
+                format!("biplane explain {name}")
             }
-            Self::Resume { switchover } => format!(
-                "run `biplane switchover resume {switchover}` or `biplane switchover abort {switchover}`"
-            ),
-            Self::Unblock => {
-                format!("fix the cause; `biplane explain {name}` shows what the group waits for")
+            Self::AwaitFailover | Self::AwaitWaking | Self::CountAgain { .. } => {
+                "biplane status --watch".to_owned()
             }
-            Self::AwaitFailover => {
-                "the failover is about to start; `biplane status --watch` follows it".to_owned()
+            Self::Follow { switchover } => format!("biplane explain {switchover}"),
+            Self::OpenWayIn(_) | Self::RepairPath | Self::PassCheck(_) => {
+                format!("biplane ready {name}")
             }
-            Self::AwaitWaking => {
-                "wait until the standby is awake; `biplane status --watch` follows it".to_owned()
+            Self::EndMaintenance { database } => {
+                format!("biplane database maintain {database} --end")
             }
-            Self::Follow { switchover } => {
-                format!("`biplane explain {switchover}` shows how far it got")
+            Self::AcceptLoss { to, .. } => {
+                format!("biplane switch {name} --to {to} --forced --accept-loss any")
             }
+            Self::Switch { .. } => format!("biplane switch {name}"),
+            Self::Include(plane) => format!("biplane include {plane}"),
+            Self::Thaw => format!("biplane thaw {name}"),
+            Self::Override { rule } => format!("biplane switch {name} --override {rule}"),
+            Self::ReadLogs(_) => format!("biplane switch {name} --dry-run"),
+            Self::Compare => format!("biplane compare {name}"),
+            Self::DecideOnFork { database } => format!("biplane database rejoin {database}"),
+        }
+    }
+
+    pub(super) fn for_one(&self, name: &GroupName) -> String {
+        let command = format!("`{}`", self.command(name));
+        match self {
+            Self::Cure(Cure::EndMaintenance(_)) | Self::EndMaintenance { .. } => {
+                format!(
+                    "it cannot move during its maintenance: finish that work, or end it with {command}"
+                )
+            }
+            Self::Cure(Cure::Thaw(_)) | Self::Thaw => {
+                format!("{command} ends the freeze, or `biplane switch {name}` moves it now")
+            }
+            Self::Cure(Cure::Include(plane)) | Self::Include(plane) => {
+                format!("if {plane} may take users, end its exclusion with {command}")
+            }
+            Self::Cure(Cure::Acknowledge(_)) => format!("{command} allows the failover"),
+            Self::Cure(Cure::Switch(switch)) if switch.loses_data => {
+                format!("repair the active plane, or accept the loss of data: {command}")
+            }
+            Self::Cure(Cure::Switch(switch)) if !switch.overrides.is_empty() => {
+                format!("wait until the rule allows it, or switch against it: {command}")
+            }
+            Self::Cure(Cure::Switch(_)) | Self::Switch { .. } => format!("{command} moves it now"),
+            Self::ApproveFailover => {
+                format!("{command} allows the failover, `biplane deny {name}` refuses it")
+            }
+            Self::Answer(id) => {
+                format!(
+                    "read the request with {command}, then run `biplane approve {id}` or `biplane deny {id}`"
+                )
+            }
+            Self::Retry { .. } => format!("fix the cause, then run {command}"),
+            Self::Resume { switchover } => {
+                format!("run {command} or `biplane switchover abort {switchover}`")
+            }
+            Self::Unblock => format!("fix the cause; {command} shows what the group waits for"),
+            Self::AwaitFailover => format!("the failover is about to start; {command} follows it"),
+            Self::AwaitWaking => format!("wait until the standby is awake; {command} follows it"),
+            Self::Follow { .. } => format!("{command} shows how far it got"),
             Self::RepairEither => format!(
-                "a switch cannot help: repair one of the planes, starting with what both use; {checks}"
+                "a switch cannot help: repair one of the planes, starting with what both use; {command} shows the failing checks"
             ),
-            Self::Repair(plane) => format!("repair {plane}; {checks}"),
+            Self::Repair(plane) => format!("repair {plane}; {command} shows the failing checks"),
             Self::OpenWayIn(plane) => format!(
-                "repair {plane}: first start the gateway or server at its DNS address; `biplane ready {name}` shows every check"
+                "repair {plane}: first start the gateway or server at its DNS address; {command} shows every check"
             ),
             Self::CountAgain { moved } => format!(
-                "the count includes the switchover of {moved}; `biplane status --watch` shows whether the failures end"
+                "the count includes the switchover of {moved}; {command} shows whether the failures end"
             ),
             Self::RepairPath => format!(
-                "check the firewall and the address on that path. If `biplane ready {name}` finds the other plane \
+                "check the firewall and the address on that path. If {command} finds the other plane \
                  ready, `biplane switch {name}` moves the users there"
             ),
-            Self::EndMaintenance { database } => format!(
-                "it cannot move during its maintenance: finish that work, or end it with `biplane database maintain {database} --end`"
-            ),
-            Self::AcceptLoss { from, to } => format!(
-                "repair {from}, or accept the loss of data: `biplane switch {name} --to {to} --forced --accept-loss any`"
-            ),
-            Self::Switch { .. } => by_hand,
-            Self::Include(plane) => format!(
-                "if {plane} may take users, end its exclusion with `biplane include {plane}`"
-            ),
-            Self::Thaw => format!("`biplane thaw {name}` ends the freeze, or {by_hand}"),
-            Self::Override { rule } => format!(
-                "wait until the rule allows it, or switch against it: `biplane switch {name} --override {rule}`"
-            ),
-            Self::WaitOrSwitch => format!(
-                "wait until this reason no longer applies, or switch manually: `biplane switch {name}`, with --forced \
-                 --to PLANE if the other plane is not known to be healthy"
-            ),
-            Self::ReadLogs(plane) => format!(
-                "read the logs on {plane}; `biplane switch {name} --dry-run` shows whether the group could move"
-            ),
-            Self::Compare => format!("`biplane compare {name}` shows whether a switch would help"),
-            Self::DecideOnFork { database } => format!(
-                "save the transactions that you need; `biplane database rejoin {database}` says where they are, and asks before it discards them"
+            Self::AcceptLoss { from, .. } => {
+                format!("repair {from}, or accept the loss of data: {command}")
+            }
+            Self::Override { .. } => {
+                format!("wait until the rule allows it, or switch against it: {command}")
+            }
+            Self::ExplainHold => {
+                format!("{command} shows what holds the failover, and what ends that")
+            }
+            Self::ReadLogs(plane) => {
+                format!("read the logs on {plane}; {command} shows whether the group could move")
+            }
+            Self::Compare => format!("{command} shows whether a switch would help"),
+            Self::DecideOnFork { .. } => format!(
+                "save the transactions that you need; {command} says where they are, and asks before it discards them"
             ),
             Self::PassCheck(Some(check)) if !check.next.is_empty() => {
-                format!("{}; `biplane ready {name}` shows every check", check.next)
+                format!("{}; {command} shows every check", check.next)
             }
-            Self::PassCheck(_) => format!("`biplane ready {name}` shows every check"),
+            Self::PassCheck(_) => format!("{command} shows every check"),
         }
     }
 }

@@ -1,7 +1,10 @@
 //! Says what users get. A route and a passing check prove nothing about that: only gateways count
 //! requests.
 
+use std::collections::BTreeSet;
+
 use biplane_kernel::controller::{GroupRow, SwitchoverRecord, UserRates};
+use biplane_kernel::switchover::State;
 
 use super::group::has_affected_users;
 use super::{Facts, counted};
@@ -12,6 +15,9 @@ const FEW_FAILURES: u64 = 30;
 /// The age of the oldest requests in the rates, in milliseconds: ten seconds, and the delay of the
 /// gateways' reports.
 const RATES_COVER_MS: u64 = 15_000;
+
+/// Time for which a summary mentions a move, in milliseconds.
+const MOVE_SHOWN_MS: u64 = 15 * 60_000;
 
 /// Returns a switchover whose own failed requests may still be in the rates. It may be that of
 /// another group, such as an application's database.
@@ -73,6 +79,7 @@ pub(super) fn describe(facts: &Facts<'_>) -> String {
         sentences.extend(routes(facts));
         sentences.push(requests(overview.users.values(), ""));
     }
+    sentences.extend(recent_move(facts));
     let is_counted = overview.users.values().any(|it| it.per_minute > 0);
     if is_counted && overview.gateways.iter().any(|it| it.silent && !it.driver) {
         sentences.push("What users get at a silent gateway is unknown.".to_owned());
@@ -82,6 +89,35 @@ pub(super) fn describe(facts: &Facts<'_>) -> String {
         sentences.push(format!("Users at the dead DNS address of {plane} are not counted."));
     }
     sentences.join(" ")
+}
+
+/// Says what has just moved. Whoever was woken by a failover finds all green by the time that they look.
+fn recent_move(facts: &Facts<'_>) -> Option<String> {
+    let now = facts.now?.0;
+    let is_shown =
+        |it: &&SwitchoverRecord| facts.groups.iter().any(|group| group.row.name == it.group);
+    let done = facts
+        .overview
+        .switchovers
+        .iter()
+        .filter(|it| it.state == State::Done && has_affected_users(it));
+    let with_age = done
+        .filter(is_shown)
+        .filter_map(|it| Some((it, now.saturating_sub(it.steps.last()?.wall.0))));
+    let mut recent = with_age.filter(|(_, age_ms)| *age_ms <= MOVE_SHOWN_MS);
+    let (last, age_ms) = recent.next()?;
+    let others: BTreeSet<_> =
+        recent.map(|(it, _)| &it.group).filter(|it| **it != last.group).collect();
+    let before = match others.len() {
+        0 => String::new(),
+        1 => format!(", and {} shortly before", others.first()?),
+        _ => ", and others shortly before".to_owned(),
+    };
+    let when = match age_ms / 60_000 {
+        0 => "less than a minute".to_owned(),
+        minutes => format!("{minutes} min"),
+    };
+    Some(format!("{} moved to {} {when} ago{before}.", last.group, last.to))
 }
 
 fn route(GroupRow { plane, share, health, .. }: &GroupRow) -> String {

@@ -92,12 +92,40 @@ async fn follow(reach: &Reach, args: EvacuateArgs, json: bool) -> Result<Exit, F
         output(json, &begun, || format!("{evacuation} started: `biplane evacuate` shows it\n"))?;
         return Ok(Exit::Done);
     }
-    // Without users, there is nothing to wait for after the last switchover.
-    let overview = reach.client.get_json::<Overview>("/v1/overview").await;
-    let has_users = overview.is_ok_and(|it| it.users.values().any(|rates| rates.per_minute > 0));
-    let last = until_over(reach, evacuation, has_users || watch.is_some(), json).await?;
-    let stay = last.left.len();
+    let last =
+        until_over(reach, evacuation, watch.is_some() || has_users(reach).await, json).await?;
     output(json, &last, || words(&last))?;
+    judge(reach, &last, json).await
+}
+
+/// Empties a plane, and fails unless all groups have left it and are served.
+pub(super) async fn evacuate_now(
+    reach: &Reach,
+    plane: &PlaneName,
+    reason: &str,
+    json: bool,
+) -> Result<(), Failure> {
+    let body = WatchedEvacuateBody {
+        at_once: None,
+        watch_ms: None,
+        dry_run: false,
+        reason: reason.to_owned(),
+    };
+    let path = format!("/v1/planes/{plane}/evacuate");
+    let sent = reach.client.post_json::<_, EvacuationBegun>(&path, &body, None).await;
+    let id = sent.map_err(|error| Failure::unsettled(error, CHECK))?.body.evacuation;
+    let last = until_over(reach, id, has_users(reach).await, json).await?;
+    judge(reach, &last, json).await.map(drop)
+}
+
+/// Without users, there is nothing to wait for after the last switchover.
+async fn has_users(reach: &Reach) -> bool {
+    let overview = reach.client.get_json::<Overview>("/v1/overview").await;
+    overview.is_ok_and(|it| it.users.values().any(|rates| rates.per_minute > 0))
+}
+
+async fn judge(reach: &Reach, last: &Evacuation, json: bool) -> Result<Exit, Failure> {
+    let (evacuation, plane, stay) = (last.id, &last.plane, last.left.len());
     if let Some(why) = &last.stopped {
         let next = if last.moved.is_empty() {
             "repair the other plane; `biplane drill site` tests it in steps"

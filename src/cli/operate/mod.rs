@@ -11,3 +11,4 @@ pub(crate) mod shift;
 pub mod switch;
 pub(crate) mod switchover;
 mod team;
+pub(crate) mod work;

@@ -21,6 +21,8 @@ use super::init::{controller_tables, init_with_tokens};
 use crate::setup::controller_file;
 use application::Application;
 
+const ALERTMANAGER: &str = include_str!("../../../config/alertmanager.yml");
+
 /// The name of a public site, such as `www.example.com`.
 #[derive(Clone, Debug)]
 pub(super) struct SiteAddress {
@@ -176,6 +178,8 @@ impl PublicSite {
         for host in &self.hosts {
             use_installed_paths(&writer, &host.controller)?;
         }
+        writer
+            .public(&format!("{}/alertmanager.yml", self.hosts[2].controller.name), ALERTMANAGER)?;
         writer.public("delegation.zone", &self.delegation())?;
         let unused = options.dir.join("gateway.toml");
         fs::remove_file(&unused).map_err(|error| writer.fault(unused, error))?;

@@ -337,6 +337,8 @@ pub enum Action {
     ReturnEvacuation { reason: String },
     /// Start an isolation drill or a site drill.
     SiteDrill(SiteDrillWish),
+    /// Announce work at a site for `for_ms`, or end it if that is absent.
+    Work { site: biplane_model::SiteName, for_ms: Option<u64>, reason: String },
 }
 
 /// A request to replace the cluster's configuration.

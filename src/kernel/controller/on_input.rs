@@ -420,6 +420,7 @@ fn take_forwarded(out: &mut Sink, from: MemberId, commands: Vec<Bytes>) {
             Command::Upgrade(it) => it.request.member == from,
             Command::Freeze { request, .. }
             | Command::Drain { request, .. }
+            | Command::Work { request, .. }
             | Command::AbortDrill { request, .. }
             | Command::Answer { request, .. }
             | Command::Acknowledge { request, .. }

@@ -255,6 +255,7 @@ fn weight_of(command: &Command) -> usize {
         | Command::CutShort { .. }
         | Command::JourneyCalled { .. }
         | Command::Advance { .. }
+        | Command::Work { .. }
         | Command::Drain { .. } => 4,
     }
 }

@@ -497,6 +497,14 @@ pub enum Command {
     RewindTime { to: WallTime },
     /// An operator finishes an upgrade. Since ruleset 9.
     Upgrade(super::UpgradeCommand),
+    /// Announces work at a site for `for_ms`, or ends it. Since ruleset 14.
+    Work {
+        request: RequestKey,
+        by: String,
+        site: biplane_model::SiteName,
+        for_ms: Option<u64>,
+        reason: String,
+    },
     /// Excludes a plane as a target, or allows it again.
     Drain {
         request: RequestKey,

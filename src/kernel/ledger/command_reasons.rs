@@ -83,6 +83,7 @@ impl Command {
             | Self::Certify { .. }
             | Self::Raise { .. }
             | Self::RewindTime { .. }
+            | Self::Work { .. }
             | Self::Drain { .. } => {}
         }
     }

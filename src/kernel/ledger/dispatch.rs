@@ -16,6 +16,7 @@ use super::drill::schedule::run_schedule;
 use super::evacuation::apply::{abort_evacuation, begin_evacuation};
 use super::freeze::apply::{freeze, freeze_window};
 use super::freeze::exclusion::drain;
+use super::freeze::work::announce_work;
 use super::gateway::{outrank, remove_gateway};
 use super::lease::device::{DeviceReport, ask_device, certify, confirm, device_failed};
 use super::lease::fence::{
@@ -105,6 +106,7 @@ pub(super) fn apply_command(l: &mut Ledger, e: &mut Entry, command: Command) {
         Command::Freeze { request, by, groups, on, reason, for_ms, abort } =>
             once(l, e, request, |l, e| freeze(l, e, by, groups, OperatorChange { on, reason: reason.into(), for_ms }, abort)),
         Command::FreezeWindow { name, at, left_ms } => freeze_window(l, e, &name, at, left_ms),
+        Command::Work { request, by, site, for_ms, reason } => once(l, e, request, |l, e| announce_work(l, e, &by, site, for_ms, reason)),
         Command::Drain { request, by, plane, on, reason, for_ms } =>
             once(l, e, request, |l, e| drain(l, e, by, plane, OperatorChange { on, reason: reason.into(), for_ms })),
 
@@ -193,6 +195,7 @@ fn refusal_if_unsupported(ruleset: u32, command: &Command) -> Option<RefusalReas
             (super::ARBITER_SINCE, "unknown variant `cut-hurts`")
         }
         Command::Standby(_) => (super::STANDBY_SINCE, "unknown variant `standby`"),
+        Command::Work { .. } => (super::ARBITER_SINCE, "unknown variant `work`"),
         Command::Slow { .. } => (super::ARBITER_SINCE, "unknown variant `slow`"),
         Command::Withdraw { .. } => (super::ARBITER_SINCE, "unknown variant `withdraw`"),
         Command::HoldUsers { .. } => (super::ARBITER_SINCE, "unknown variant `hold-users`"),

@@ -109,6 +109,7 @@ layout! {
     optional alarms = ledger.alarms.alarms(), unless alarms.is_empty();
     optional freeze_windows = ledger.freezes.freeze_windows(), unless freeze_windows.is_empty();
     optional drains = ledger.freezes.drains(), unless drains.is_empty();
+    optional work = ledger.freezes.work(), unless work.is_empty();
     optional logins = ledger.access.logins(), unless logins.is_empty();
     required revision = ledger.routing.revision();
     required routes = ledger.routing.routes();
@@ -142,7 +143,7 @@ layout! {
         standby: StandbyStore::restore(standby, peaks),
         outages: OutageStore::restore(months, outages, faults),
         alarms: AlarmStore::restore(alarms),
-        freezes: FreezeStore::restore(freeze_windows, drains, drained),
+        freezes: FreezeStore::restore(freeze_windows, drains, drained, work),
         votes: VoteStore::restore(observers, flaps, verdicts, questions, Vec::new()),
         switchovers: SwitchoverStore::restore(switchovers),
         leases: LeaseStore::restore(tenures, unreturned),

@@ -65,10 +65,12 @@ pub(crate) use alarm::audience::Addressee;
 pub use alarm::audience::{Audience, Severity};
 pub use alarm::chat::{Chat, ChatService};
 pub use alarm::format::Format;
+pub use alarm::incident::Incident;
 pub use alarm::kind::AlarmKind;
 pub use alarm::receiver::Wording;
-pub use alarm::state::{Alarm, Alarms, Condition, Notice, Phase};
+pub use alarm::state::{Alarm, Alarms, Condition, Notice, Phase, Readers};
 pub use approval::ask::{ApprovalRequest, ApprovalState, AskState, Certifies};
+pub use arbiter::cure::{AdvisedSwitch, Cure};
 pub use audit::{Audit, AuditHead, AuditLine, AuditLink, AuditPage, AuditRecord};
 pub use author::{Attribution, ClientKey, RequestKey};
 pub use command::{Command, ConfigCommand};
@@ -152,6 +154,8 @@ pub use users::withdrawn::{Withdrawal, WithdrawalCause, Withdrawn};
 pub mod limits {
     use std::time::Duration;
 
+    /// Time after an incident's first page in which any related alarm joins it, and pages nobody again.
+    pub const INCIDENT_GATHERS: Duration = Duration::from_secs(120);
     /// A switchover record notes a change of leader only while it has fewer steps than this. That
     /// leaves room for the switchover's own steps.
     pub const STEPS_BEFORE_MARKS: usize = 8;

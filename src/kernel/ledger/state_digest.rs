@@ -36,7 +36,7 @@ impl Ledger {
         let (standby, peaks) = self.standby.parts();
         let (months, outages, faults) = self.outages.parts();
         let (alarms,) = self.alarms.parts();
-        let (freeze_windows, drains, excluded) = self.freezes.parts();
+        let (freeze_windows, drains, excluded, work) = self.freezes.parts();
         let (observers, flaps, verdicts, rounds, _open) = self.votes.parts();
         let (switchovers,) = self.switchovers.parts();
         let (tenures, unreturned) = self.leases.parts();
@@ -44,6 +44,10 @@ impl Ledger {
 
         at.own(&(index, term, time, wall, generation, ruleset, config_version, revision));
         at.own(&(freeze_windows, drains, logins, observers, excluded, serials, audit));
+        // The digest of a state without it must stay that of earlier releases.
+        if !work.is_empty() {
+            at.own(work);
+        }
         restores.iter().for_each(|restored| at.own(restored));
         self.rewind.iter().for_each(|rewind| at.own(rewind));
         at.own(&config.is_some());

@@ -10,6 +10,7 @@ from pathlib import Path
 
 import application
 import moving_address
+import on_call
 import partial
 import real_clients
 import sandbox
@@ -139,6 +140,9 @@ def run_part(deployment, options):
         return partial.strike_all(deployment, options.names)
     if options.part == "standby":
         return standby.prove(deployment)
+    if options.part == "on-call":
+        raise_budget(deployment)
+        return on_call.prove(deployment, options.names)
     if options.part == "firewalls":
         return standby.beside_firewalls(deployment)
     if options.part == "clients":
@@ -160,7 +164,7 @@ def run_part(deployment, options):
 
 def main():
     parser = argparse.ArgumentParser(prog="tests/campaign production")
-    parser.add_argument("part", nargs="?", default="faults", choices=["faults", "partial", "quiet", "ordinary", "quick", "standby", "firewalls", "clients", *application.APPLICATIONS])
+    parser.add_argument("part", nargs="?", default="faults", choices=["faults", "partial", "quiet", "ordinary", "quick", "standby", "firewalls", "on-call", "clients", *application.APPLICATIONS])
     parser.add_argument("names", nargs="*")
     parser.add_argument("--layout", choices=["all-gateways", "active-gateway", "moving-address"], default="all-gateways")
     parser.add_argument("--moves", type=int, default=20, help="repetitions of each planned event")

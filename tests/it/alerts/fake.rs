@@ -57,6 +57,7 @@ pub(super) const FAKED: &[&str] = &[
     "BiplaneUpgrade",
     "BiplaneUsersFail",
     "BiplaneVersionsDiffer",
+    "BiplaneWork",
 ];
 
 /// The fake exporter. After `silence`, it stops responding, so Prometheus marks its series as
@@ -111,6 +112,7 @@ fn say(bad: bool) {
     let kinds = [
         "ahead",
         "answers",
+        "work",
         "backup",
         "check",
         "clock",

@@ -18,6 +18,7 @@ const DRIVERS: &str = "tests/it/drivers sets up the real server in this way";
 const KUBERNETES: &str = "run by tests/campaigns/kubernetes/run";
 const STANDBY: &str = "run by tests/campaigns/production/standby.py; the output is not compared";
 const STORES: &str = "tests/campaigns/production does the same with Gitea";
+const ON_CALL: &str = "run by tests/campaigns/production/on_call.py";
 const PACKAGE: &str = "run by tests/campaigns/package/run";
 
 /// The blocks that no tour runs: the page, a part of the block's text, and the reason.
@@ -93,6 +94,8 @@ const LISTED: &[(&str, &str, &str)] = &[
     ("partial-outages", "users of shop fail on east", "sample output, not compared"),
     ("partial-outages", "requests failed for users", "sample output, not compared"),
     ("patroni", "listen orders-agent", "run by tests/campaigns/databases/pairs.py"),
+    ("reboot", "work a --for", ON_CALL),
+    ("reboot", "work a --end", ON_CALL),
     ("readiness", "NOT READY", "sample output, not compared"),
     ("single-sign-on", "$ biplane login", "run by tests/it/cluster/login.rs"),
     ("single-sign-on", "ann-spare-sso", "run by tests/it/cluster/login.rs"),

@@ -1,5 +1,6 @@
 //! Lints the source tree and the manual, including the layering rules of `docs/architecture.md`.
 
+mod advice;
 mod bounds;
 mod failure_modes;
 mod fences;

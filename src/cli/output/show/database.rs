@@ -142,9 +142,9 @@ pub(crate) fn loss(data: &DataLoss) -> String {
     let saved = data.saved.as_ref().map(|path| format!(", saved on its host in {path}"));
     match data.transactions {
         None => before,
-        Some(0) => format!("{before}; the old primary had no transaction that the new one lacks"),
+        Some(0) => "nothing: the old primary had no transaction that the new one lacks".to_owned(),
         count => format!(
-            "{before}; exactly {} that only the old primary had{}",
+            "exactly {} that only the old primary had{}",
             transactions(count),
             saved.unwrap_or_default()
         ),

@@ -11,7 +11,10 @@ const MISSING: [&str; 2] = ["lost", "apart"];
 /// Returns a line about the exclusive groups, which stop without a quorum although gateways and DNS
 /// continue.
 fn stopping(status: &Status) -> Option<String> {
-    let leased = status.groups.iter().filter(|group| group.lease.is_some());
+    let leased = status
+        .groups
+        .iter()
+        .filter(|group| group.lease.as_ref().is_some_and(|it| it.on_loss != "keep"));
     let leased: Vec<&str> = leased.map(|group| group.name.as_str()).take(5).collect();
     let sentence =
         "              exclusive groups stop when their leases end, if they have not stopped yet";

@@ -49,6 +49,7 @@ fn alert(message: &Message, now: WallTime, until: WallTime) -> Value {
         ("cluster", Some(cluster.clone())),
         ("kind", Some(kind.as_str().to_owned())),
         ("subject", Some(subject.clone())),
+        ("cause", message.cause.clone()),
         ("group", message.group.clone()),
         ("team", message.team.clone()),
         ("plane", message.plane.clone()),

@@ -14,6 +14,9 @@ pub(super) struct Message {
     pub(super) phase: Phase,
     pub(super) at: WallTime,
     pub(super) alarm: String,
+    /// The first alarm with the same cause.
+    #[serde(default)]
+    pub(super) cause: Option<String>,
     pub(super) kind: AlarmKind,
     pub(super) subject: String,
     #[serde(default)]

@@ -7,6 +7,7 @@ use biplane_model::{
 };
 use serde::Serialize;
 
+use super::incident::IncidentState;
 use super::link::link;
 use super::site::text_for_audience;
 use crate::controller::Context;
@@ -26,6 +27,9 @@ struct Message<'a> {
     phase: Phase,
     at: WallTime,
     alarm: AlarmId,
+    /// The first alarm with the same cause.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    cause: Option<AlarmId>,
     kind: AlarmKind,
     subject: &'a str,
     #[serde(skip_serializing_if = "Option::is_none")]
@@ -66,6 +70,7 @@ impl<'a> Message<'a> {
             phase,
             at,
             alarm: alarm.id,
+            cause: alarm.incident.map(|it| it.id),
             kind: condition.kind,
             subject: &condition.subject,
             group: condition.group.as_ref(),
@@ -80,7 +85,18 @@ impl<'a> Message<'a> {
     }
 
     fn of(sender: MessageContext<'a>, notice: &'a Notice) -> Self {
-        let message = Self::new(sender, &notice.alarm, notice.phase, notice.at);
+        let message = match IncidentState::of(sender, notice) {
+            None => Self::new(sender, &notice.alarm, notice.phase, notice.at),
+            Some(state) => {
+                let lead = Self::new(sender, state.lead, state.phase, notice.at);
+                Self {
+                    alarm: lead.cause.unwrap_or(lead.alarm),
+                    text: state.text(sender, &lead.text),
+                    acknowledged: notice.alarm.acknowledged.as_ref(),
+                    ..lead
+                }
+            }
+        };
         Self { id: Some(notice.id), ..message }
     }
 }
@@ -114,7 +130,10 @@ pub(crate) fn message(sender: MessageContext<'_>, notice: &Notice) -> String {
 
 /// Returns the body for several notices that are sent together.
 pub(crate) fn bundle(sender: MessageContext<'_>, notices: &[Arc<Notice>]) -> String {
-    let messages = notices.iter().map(|notice| Message::of(sender, notice)).collect();
+    let mut messages: Vec<_> = notices.iter().map(|notice| Message::of(sender, notice)).collect();
+    messages.dedup_by(|one, other| {
+        (one.alarm, one.phase, &one.text) == (other.alarm, other.phase, &other.text)
+    });
     json(&Bundle { messages, alive: None })
 }
 

@@ -176,9 +176,7 @@ impl Receiver {
     fn skip_notices_of_others(&mut self, sender: MessageContext<'_>, name: &NotifyName) {
         let ledger = &sender.cx.ledger;
         let waiting = ledger.alarms_kept().notices.range(self.first_waiting(ledger, name)..);
-        if let Some(last) =
-            waiting.take_while(|it| !sender.addressee.gets(&it.alarm, it.covered)).last()
-        {
+        if let Some(last) = waiting.take_while(|it| !sender.addressee.gets_notice(it)).last() {
             (self.delivered, self.logged_at) = (Some(last.id), None);
         }
     }
@@ -209,14 +207,14 @@ impl Receiver {
     ) -> OutgoingMessage {
         let ledger = &sender.cx.ledger;
         let waiting = ledger.alarms_kept().notices.range(self.first_waiting(ledger, name)..);
-        let waiting = waiting.filter(|it| sender.addressee.gets(&it.alarm, it.covered));
+        let waiting = waiting.filter(|it| sender.addressee.gets_notice(it));
         let together = format.takes_many() && !self.one_by_one && !self.suspects_oldest();
         let batch =
             ChatService::of(format).map_or(limits::NOTICES_TOGETHER, ChatService::alarms_together);
         let most = if together { batch } else { 1 };
         let tests_receiver = self.suspects_oldest() && self.answered.is_multiple_of(2);
         let notices: Vec<Arc<Notice>> =
-            match first_unrelated(waiting.clone()).filter(|_| tests_receiver) {
+            match first_unrelated(waiting.clone(), sender.addressee).filter(|_| tests_receiver) {
                 Some(unrelated) => vec![Arc::clone(unrelated)],
                 None => {
                     let unsent = waiting.enumerate().filter(|(at, it)| *at == 0 || !self.has(it));
@@ -500,11 +498,14 @@ impl Receiver {
 /// changing what the receiver believes in the end.
 fn first_unrelated<'a>(
     mut waiting: impl Iterator<Item = &'a Arc<Notice>>,
+    addressee: Addressee<'_>,
 ) -> Option<&'a Arc<Notice>> {
-    let oldest = &waiting.next()?.alarm.condition;
+    let oldest = &waiting.next()?.alarm;
     waiting.find(|notice| {
         let about = &notice.alarm.condition;
-        (about.kind, &about.subject) != (oldest.kind, &oldest.subject)
+        (about.kind, &about.subject) != (oldest.condition.kind, &oldest.condition.subject)
+            && (!addressee.gets_incidents()
+                || oldest.page_incident().is_none_or(|it| notice.alarm.page_incident() != Some(it)))
     })
 }
 
@@ -537,7 +538,7 @@ mod tests {
             let kind = AlarmKind::Held;
             let condition =
                 Condition { kind, subject, group: None, plane: None, text: text.into() };
-            let (acknowledged, team, needing_person) = Default::default();
+            let (acknowledged, team, needing_person, incident) = Default::default();
             (
                 id,
                 Arc::new(Alarm {
@@ -547,6 +548,7 @@ mod tests {
                     acknowledged,
                     team,
                     needing_person,
+                    incident,
                 }),
             )
         };

@@ -155,7 +155,7 @@ pub(super) fn text_for_audience(
 }
 
 /// Returns `words` about the groups, of which it names at most `most`.
-fn clause(
+pub(super) fn clause(
     groups: &[&GroupName],
     most: usize,
     words: fn(&dyn Field, &dyn Field) -> Reason,

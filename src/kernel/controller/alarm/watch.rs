@@ -40,7 +40,7 @@ use crate::controller::users::alarm::conditions_of_users;
 use crate::controller::users::vanished::conditions_of_vanished;
 use crate::controller::view::show::denied;
 use crate::controller::{Context, limits};
-use crate::ledger::{AlarmKind, AskState, DRILLS_SINCE, Evidence, KINDS_SINCE, Ledger};
+use crate::ledger::{AlarmKind, AskState, DRILLS_SINCE, Evidence, GroupState, KINDS_SINCE, Ledger};
 use crate::policy::{Decision, Hold};
 use crate::switchover::State;
 
@@ -79,6 +79,13 @@ impl AlarmSources<'_> {
         self.path_alarms.conditions(&mut all);
         if let Some(survey) = self.soft.survey(self.cx) {
             conditions_of_vanished(self.cx, &self.soft.served, &survey, &mut all);
+            for (name, site) in survey.stopped_gateways() {
+                all.add(
+                    AlarmKind::NotReady,
+                    &format!("gateway {name}"),
+                    reasons::gateway_stays_away(name, site),
+                );
+            }
         }
         self.soft.upkeep.conditions(self.cx, &mut all);
         self.soft.raising.conditions(self.cx, &mut all);
@@ -113,6 +120,9 @@ impl AlarmSources<'_> {
         }
         for group in held_groups(&self.cx.ledger, self.questions, self.decisions) {
             self.condition_of_held(group, all);
+        }
+        for group in groups_without_budget(&self.cx.ledger) {
+            all.add_of_group(AlarmKind::Budget, group, reasons::budget_exhausted(&group));
         }
         for (group, plane) in self.cx.ledger.unstable_planes() {
             let text = reasons::plane_flapping(&plane, &group);
@@ -184,7 +194,6 @@ impl AlarmSources<'_> {
             );
         }
         let Some(holds) = self.held_by(group) else { return };
-        let budget = holds.iter().any(|hold| matches!(hold, Hold::Budget { .. }));
         // These holds block only automatic failover; an operator can still switch.
         let own = |hold: &Hold| {
             matches!(hold, Hold::Dwell { .. } | Hold::TooFewSites | Hold::OneSiteVoted)
@@ -211,10 +220,6 @@ impl AlarmSources<'_> {
             reasons::group_held(&group, &why)
         };
         all.add_of_group(AlarmKind::Held, group, with_cause(&self.cx.ledger, group, text));
-        if budget {
-            let text = reasons::budget_exhausted(&group);
-            all.add_of_group(AlarmKind::Budget, group, text);
-        }
     }
 
     /// Returns why a group is not moved although its plane is unhealthy. Confirmation rounds back
@@ -351,6 +356,19 @@ impl AlarmSources<'_> {
             all.add(AlarmKind::Notify, name.as_str(), text);
         }
     }
+}
+
+/// Returns the groups that would stay on a failed plane for lack of a budget.
+fn groups_without_budget(ledger: &Ledger) -> impl Iterator<Item = &GroupName> {
+    let has_moved = ledger.groups().iter().filter(|(_, state)| !state.automatic.is_empty());
+    let is_used_up = |(group, state): &(&GroupName, &GroupState)| {
+        let budget = ledger.config().and_then(|it| it.groups.get(*group)?.policy.budget);
+        let standby = || ledger.config()?.other_plane(&ledger.routes().get(*group)?.plane);
+        let holds = || standby().map(|to| ledger.holds_if_failed(group, to)).unwrap_or_default();
+        budget.is_some_and(|it| state.automatic.len() as u64 >= u64::from(it.switches))
+            && holds().iter().any(|it| matches!(it, Hold::Budget { .. }))
+    };
+    has_moved.filter(is_used_up).map(|(group, _)| group).take(limits::HELD_LOOKED_AT)
 }
 
 /// Returns the holds of a decision. An observer casts no vote while a check has failed fewer than

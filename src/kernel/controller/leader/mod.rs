@@ -263,6 +263,9 @@ impl Leader {
         .conditions();
         self.rewinding.conditions(cx, &mut conditions);
         self.sites.look(cx, soft, &mut conditions);
+        if let Some(survey) = soft.survey(cx) {
+            crate::controller::alarm::work::explain_by_work(cx, &survey, &mut conditions);
+        }
         let (raised, left_out) = self.alarming.newly_raised(cx, &conditions);
         let raised = self.sites.arrange(&cx.ledger, &conditions, raised);
         let mut cleared = self.alarming.newly_cleared(cx, &conditions, &left_out);

@@ -413,7 +413,7 @@ impl<'a> Inspector<'a> {
                 Hold::TooFewSites => "run an observer at a third site, or set mode = \"ask\"",
                 Hold::Unproven(_) => "`biplane explain GROUP` shows what the checks see",
                 Hold::Budget { .. } => {
-                    "wait, or raise `budget`; in an outage, `biplane ack` of the alarm `budget` allows the failover"
+                    "acknowledge the alarm `budget`, whose id `biplane alarms` shows, or raise `budget`"
                 }
                 Hold::InFlight | Hold::Dwell { .. } | Hold::TargetUnstable => {
                     "wait for it to end; `biplane explain GROUP` shows the details"
@@ -469,7 +469,7 @@ impl<'a> Inspector<'a> {
         if standing_by {
             findings.push(Finding::ok(Agents, format!("an agent stands by on {standby}")));
         } else if agents.count() > 0 || lease.seats().is_empty() {
-            let advice = "start `biplane agent` there; if it runs, its log says why the controllers do not hear it";
+            let advice = "start the agent's unit there; if it runs, its log says why the controllers do not hear it";
             let has_alarm = !lease.seats().is_empty();
             findings.push(
                 Finding::no(Agents, reasons::no_agent_on_standby(name, standby), advice)
@@ -548,7 +548,7 @@ impl<'a> Inspector<'a> {
             return Some(Finding::no(topic, reasons::path_silent(&path), advice).quiet_if(true));
         }
         if let Some(why) = carrier.report.and_then(|report| report.target_fault()) {
-            let advice = "repair the target, or correct it in driver.toml; `biplane driver --check driver.toml` tries it";
+            let advice = "repair the target, or correct it in driver.toml; `biplane driver --check /etc/biplane/driver.toml` tries it";
             return Some(
                 Finding::no(topic, reasons::driver_failing(&path, why), advice).quiet_if(true),
             );

@@ -178,6 +178,16 @@ impl Survey<'_> {
         self.placements().carriers.get(carrier).unwrap_or(&Placement::Unknown)
     }
 
+    /// Returns each gateway that has signed off and left its site without one. Elsewhere, gateways come
+    /// and go with their pods.
+    pub(crate) fn stopped_gateways(&self) -> impl Iterator<Item = (&GatewayName, &SiteName)> {
+        let sites = self.reports.gone(&self.gateways, self.now);
+        let sites = sites.filter_map(|it| Some((&it.gateway, self.placement(&it.gateway).site()?)));
+        sites.filter(|(_, site)| {
+            self.gateways.keys().all(|it| self.placement(it).site() != Some(*site))
+        })
+    }
+
     /// Returns the site of a host, if the cluster file shows it.
     pub(crate) fn site_of_host(&self, host: &str) -> Option<SiteName> {
         let ips = self.resolved.iter().filter_map(|names| names.get(host)).flatten();

@@ -17,8 +17,8 @@ use crate::ledger::{Cluster, EVIDENCE_SINCE, Evidence, Ledger};
 
 /// The reports, with the state by which they are judged.
 pub(crate) struct Survey<'a> {
-    pub(super) ledger: &'a Ledger,
-    pub(super) config: &'a Cluster,
+    pub(crate) ledger: &'a Ledger,
+    pub(crate) config: &'a Cluster,
     pub(super) wiring: Arc<Wiring>,
     pub(super) reports: &'a PathReports,
     pub(super) gateways: Arc<GatewaysShown>,

@@ -67,6 +67,7 @@ pub(crate) fn required_ruleset(action: &Action) -> u32 {
         Action::RemoveGateway { .. } => WATCHED_SINCE,
         Action::Members { .. } => MEMBERS_SINCE,
         Action::Freeze { for_ms, abort, .. } if for_ms.is_some() || *abort => ALARMS_SINCE,
+        Action::Work { .. } => crate::ledger::ARBITER_SINCE,
         Action::Drain { for_ms: Some(_), .. } => ALARMS_SINCE,
         _ => 1,
     }
@@ -108,6 +109,7 @@ impl Action {
             | Self::Return { .. }
             | Self::RemoveHolder { .. }
             | Self::RemoveGateway { .. }
+            | Self::Work { .. }
             | Self::Drain { .. } => "/v1/status".to_owned(),
         }
     }

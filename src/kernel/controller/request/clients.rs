@@ -343,6 +343,9 @@ pub(super) fn direct_command(request: RequestKey, by: String, action: &Action) -
         Action::Drain { plane, on, reason, for_ms } => {
             Command::Drain { request, by, plane, on, reason, for_ms }
         }
+        Action::Work { site, for_ms, reason } => {
+            Command::Work { request, by, site, for_ms, reason }
+        }
         Action::Intervene { switchover, what, accept_loss, reason } => {
             let command = InterveneCommand { request, by, switchover, what, accept_loss, reason };
             Command::Intervene(command)

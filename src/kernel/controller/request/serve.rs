@@ -68,6 +68,7 @@ impl Controller {
             .or_else(|| self.standby_unreachable(action))
             .or_else(|| self.fault_unnoticeable(action))
             .or_else(|| self.cut_impossible(action))
+            .or_else(|| crate::controller::alarm::work::refuse_work(&self.cx, action))
     }
 
     /// Refuses a drill whose cut no agent can make. The ledger does not know these agents.
@@ -186,6 +187,7 @@ impl Controller {
                 | Action::FinishUpgrade { .. }
                 | Action::Members { .. }
                 | Action::Certify { .. }
+                | Action::Work { .. }
                 | Action::Drain { .. } => {}
             }
         }

@@ -270,7 +270,7 @@ impl<'a> DatabaseView<'a> {
         if let Some((.., why)) = self.concerns().find(|(_, kind, _)| *kind == ConcernKind::Loss) {
             return no(why, "");
         }
-        let start = "start `biplane agent` there; if it runs, its log says what fails";
+        let start = "run `systemctl start biplane-database-agent` there; if it runs, its log says what fails";
         let Some(server) = self.fresh(standby) else {
             return match self.status.server(standby) {
                 Some(_) => no(reasons::data_agent_silent(name, standby), start),
@@ -287,8 +287,7 @@ impl<'a> DatabaseView<'a> {
             );
         }
         let noted = |why: Reason| reasons::data_server_note(&why, &server.note);
-        let check =
-            "read the agent's log on PLANE, and run `biplane database check agent.toml` there";
+        let check = "read the agent's log on PLANE, and run `biplane database check /etc/biplane/agent.toml` there";
         if server.role != DatabaseRole::Standby {
             let rejoins = server.role == DatabaseRole::Rejoining;
             let advice = if rejoins {

@@ -195,7 +195,7 @@ pub(crate) fn no_running_agent_reason(group: &GroupName, lease: &GroupLease) -> 
              that they stopped"
         ));
     };
-    let start = format!("start `biplane agent` on its hosts, with [groups.{group}] in agent.toml");
+    let start = format!("start the agent's unit on its hosts, with [groups.{group}] in agent.toml");
     let is_agent = |(holder, known): (&RegisteredHolder, &Registration)| {
         holder.plane == *plane && !known.gateway && known.standing == RegistrationState::Live {}
     };

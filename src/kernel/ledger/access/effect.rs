@@ -136,6 +136,15 @@ impl Ledger {
             Command::Freeze { groups, .. } if groups.is_empty() => Exposes.on_all(),
             Command::Freeze { groups, .. } => Exposes.on_each(groups),
             Command::Drain { plane, on: true, .. } => Holds { off: Some(plane.clone()) }.on_all(),
+            Command::Work { site, for_ms: Some(_), .. } => {
+                let planes = self
+                    .config()
+                    .into_iter()
+                    .flat_map(|it| &it.planes)
+                    .filter(|it| it.site == *site);
+                let holds = planes.flat_map(|it| Holds { off: Some(it.name.clone()) }.on_all());
+                holds.chain(Exposes.on_all()).collect()
+            }
             Command::Order { group, wish, .. } if self.order_holds(group, wish) => {
                 self.with_followers(&Holds { off: None }, group)
             }
@@ -166,6 +175,7 @@ impl Ledger {
             | Command::Members(_)
             | Command::Upgrade(_)
             | Command::Drain { .. }
+            | Command::Work { .. }
             | Command::RemoveGateway { .. }
             | Command::RemoveHolder { .. } => Exposes.on_all(),
 

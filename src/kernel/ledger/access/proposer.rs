@@ -52,6 +52,7 @@ pub(crate) fn author(command: &Command) -> Option<(RequestKey, &str)> {
         | Command::Token { request, by, .. }
         | Command::Freeze { request, by, .. }
         | Command::Drain { request, by, .. }
+        | Command::Work { request, by, .. }
         | Command::Answer { request, by, .. }
         | Command::Acknowledge { request, by, .. }
         | Command::RemoveGateway { request, by, .. }

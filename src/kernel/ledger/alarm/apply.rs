@@ -6,9 +6,10 @@ use std::sync::Arc;
 
 use biplane_model::{AlarmId, EventId, GroupName, NotifyName, reasons};
 
+use super::incident::incident_of;
 use super::kind::AlarmKind;
 use super::site::{covering, needing_person};
-use super::state::{Alarm, Condition, Notice, Phase};
+use super::state::{Alarm, Condition, Notice, Phase, Readers};
 use crate::ledger::author::{Attribution, shortened};
 use crate::ledger::round::reports::forget_flaps;
 use crate::ledger::state::{Entry, Ledger};
@@ -36,12 +37,17 @@ pub(crate) fn update_alarms(
         clear_alarm(ledger, entry, id);
     }
     uncover_alarms(ledger, entry);
+    unmute_tickets(ledger, entry);
     let raised = ledger.applying_node.reorder(raised);
     for condition in &raised {
         let kind = condition.kind;
         match ledger.alarms_kept().about(kind, &condition.subject).map(|known| known.id) {
             Some(known) if ledger.rewords(kind) => {
-                ledger.alarms.reword(known, ledger.bounded(condition.text.clone()))
+                ledger.alarms.reword(known, ledger.bounded(condition.text.clone()));
+                // Its text says where the groups are. Those of other kinds change with each count.
+                if kind == AlarmKind::SiteLost {
+                    update_people(ledger, entry, known);
+                }
             }
             Some(_) => {}
             None if ledger.alarms_kept().room_for(kind) > 0 => {
@@ -67,6 +73,29 @@ fn uncover_alarms(ledger: &mut Ledger, entry: &mut Entry) {
     }
 }
 
+fn unmute_tickets(ledger: &mut Ledger, entry: &mut Entry) {
+    let kept = Arc::clone(ledger.alarms_kept());
+    for id in &kept.muted {
+        let incident = kept.open.get(id).and_then(|it| it.incident);
+        if incident.is_none_or(|it| kept.pages_of(it).next().is_none()) {
+            Arc::make_mut(&mut ledger.alarms.alarms).muted.remove(id);
+            update_people(ledger, entry, *id);
+        }
+    }
+}
+
+/// Tells chats and pagers the present state of an alarm in an incident. Programs have had that alarm.
+fn update_people(ledger: &mut Ledger, entry: &mut Entry, id: AlarmId) {
+    let open = ledger.alarms_kept().open.get(&id);
+    let Some(alarm) = open.filter(|it| it.incident.is_some()).cloned() else { return };
+    let Condition { text, group, .. } = &alarm.condition;
+    if let Some(event) =
+        ledger.emit(entry, EventKind::Alarm, group.clone(), reasons::alarm_lasts(&id, text))
+    {
+        queue_notice(ledger, event, Phase::Raised, &alarm, Some(Readers::People));
+    }
+}
+
 /// Raises an alarm that `merged` covers, if it is set.
 pub(super) fn raise_alarm(
     ledger: &mut Ledger,
@@ -88,7 +117,8 @@ fn new_alarm(
     entry.raised += 1;
     let team = ledger.config().and_then(|config| config.team_for(&condition)).cloned();
     let condition = Condition { text: ledger.bounded(condition.text), ..condition };
-    Alarm { id, condition, at: ledger.wall, acknowledged: None, team, needing_person }
+    let incident = incident_of(ledger, id, &condition);
+    Alarm { id, condition, at: ledger.wall, acknowledged: None, team, needing_person, incident }
 }
 
 fn open_alarm(
@@ -101,6 +131,8 @@ fn open_alarm(
     let alarms = Arc::make_mut(&mut ledger.alarms.alarms);
     alarms.open.insert(alarm.id, Arc::clone(&alarm));
     alarms.covered.extend(merged.map(|merged| (alarm.id, merged)));
+    let is_muted = alarm.incident.is_some() && !alarm.condition.kind.wakes();
+    alarms.muted.extend(is_muted.then_some(alarm.id));
     announce_alarm(ledger, entry, Phase::Raised, &alarm, None);
     alarm.id
 }
@@ -162,12 +194,39 @@ fn announce_alarm(
     let Some(event) = ledger.emit(entry, EventKind::Alarm, group.clone(), announcement) else {
         return;
     };
-    let covered = ledger.alarms_kept().covered.contains_key(&id);
+    let only_for = is_no_news(ledger, phase, alarm).then_some(Readers::Programs);
+    queue_notice(ledger, event, phase, alarm, only_for);
+}
+
+/// Returns whether a change adds nothing to what people know of the alarm's incident.
+fn is_no_news(ledger: &Ledger, phase: Phase, alarm: &Alarm) -> bool {
+    let (kept, kind) = (ledger.alarms_kept(), alarm.condition.kind);
+    let Some(incident) = alarm.page_incident() else { return kept.muted.contains(&alarm.id) };
+    let is_side_effect = match phase {
+        Phase::Raised => incident.is_new(ledger.wall),
+        Phase::Acknowledged => false,
+        Phase::Cleared => true,
+    };
+    is_side_effect
+        && !kind.hurts_users()
+        && kind != AlarmKind::SiteLost
+        && kept.pages_of(incident).any(|it| it.id != alarm.id)
+}
+
+fn queue_notice(
+    ledger: &mut Ledger,
+    event: EventId,
+    phase: Phase,
+    alarm: &Arc<Alarm>,
+    only_for: Option<Readers>,
+) {
+    let covered = ledger.alarms_kept().covered.contains_key(&alarm.id);
     let has_receiver = ledger.config().is_some_and(|config| !config.notify.is_empty());
     if !has_receiver || (covered && !needs_each_alarm(ledger)) {
         return;
     }
-    let notice = Notice { id: event, phase, at: ledger.wall, alarm: Arc::clone(alarm), covered };
+    let notice =
+        Notice { id: event, phase, at: ledger.wall, alarm: Arc::clone(alarm), covered, only_for };
     let alarms = Arc::make_mut(&mut ledger.alarms.alarms);
     alarms.notices.push_back(Arc::new(notice));
     if alarms.notices.len() > limits::NOTICES_KEPT {
@@ -208,6 +267,8 @@ pub(crate) fn clear_alarm(ledger: &mut Ledger, entry: &mut Entry, id: AlarmId) {
             condition.text = reasons::site_returned(&condition.subject);
         }
         announce_alarm(ledger, entry, Phase::Cleared, &alarm, None);
-        Arc::make_mut(&mut ledger.alarms.alarms).covered.remove(&id);
+        let alarms = Arc::make_mut(&mut ledger.alarms.alarms);
+        alarms.covered.remove(&id);
+        alarms.muted.remove(&id);
     }
 }

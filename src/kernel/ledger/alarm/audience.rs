@@ -7,7 +7,7 @@ use serde::{Deserialize, Serialize};
 
 use super::format::Format;
 use super::kind::AlarmKind;
-use super::state::{Alarm, Condition};
+use super::state::{Alarm, Condition, Notice, Readers};
 use crate::ledger::settings::cluster::Cluster;
 
 named! {
@@ -83,13 +83,32 @@ pub(crate) struct Addressee<'a> {
     audience: &'a Audience,
     /// Alertmanager routes and merges alerts itself, by their labels.
     merges_itself: bool,
+    readers: Readers,
 }
 
 impl<'a> Addressee<'a> {
     pub(crate) fn new(config: &'a Cluster, name: &'a NotifyName) -> Option<Self> {
         let settings = config.notify.get(name)?;
-        let merges_itself = settings.wording(name).format == Format::Alertmanager;
-        Some(Self { config, name, audience: &settings.audience, merges_itself })
+        let format = settings.wording(name).format;
+        let readers = if format.for_people() { Readers::People } else { Readers::Programs };
+        let merges_itself = format == Format::Alertmanager;
+        Some(Self { config, name, audience: &settings.audience, merges_itself, readers })
+    }
+
+    pub(crate) fn gets_incidents(self) -> bool {
+        self.readers == Readers::People
+    }
+
+    pub(crate) fn gets_notice(self, notice: &Notice) -> bool {
+        let is_page = notice.alarm.condition.kind.wakes();
+        // A receiver that gets only a part of an incident may not have the alarm that says it all.
+        let has_whole = self.audience.is_default() || (is_page && !self.audience.is_limited());
+        let is_for_it = match notice.only_for {
+            None => true,
+            Some(Readers::Programs) => !(self.gets_incidents() && has_whole),
+            Some(Readers::People) => self.gets_incidents() && has_whole,
+        };
+        is_for_it && self.gets(&notice.alarm, notice.covered)
     }
 
     /// Returns whether the receiver needs alarms that a merged one covers.
@@ -99,7 +118,7 @@ impl<'a> Addressee<'a> {
 
     /// Returns whether the receiver gets an alarm. A merged alarm covers it if `is_covered` is set.
     pub(crate) fn gets(self, alarm: &Alarm, is_covered: bool) -> bool {
-        let Self { config, name, audience, merges_itself } = self;
+        let Self { config, name, audience, merges_itself, .. } = self;
         let Condition { kind, subject, .. } = &alarm.condition;
         // Only an accepted message shows that a receiver works again.
         if *kind == AlarmKind::Notify && subject == name.as_str() {

@@ -99,6 +99,8 @@ named! {
         PublicCertificate = "public-certificate",
         /// A plane fails or refuses requests, but that is not known to harm several users.
         Answers = "answers",
+        /// Processes are away at a site whose work was announced, or whose plane is excluded.
+        Work = "work",
     }
 }
 
@@ -124,6 +126,8 @@ impl AlarmKind {
                 | Self::Comparison
                 | Self::NotReady
                 | Self::Answers
+                | Self::Budget
+                | Self::Work
         )
     }
 
@@ -149,6 +153,7 @@ impl AlarmKind {
                 | Self::UsersFail
                 | Self::PublicCertificate
                 | Self::Answers
+                | Self::Work
         )
     }
 
@@ -158,7 +163,7 @@ impl AlarmKind {
             Self::Failover | Self::Check | Self::DnsBehind | Self::Ahead => WATCHED_SINCE,
             Self::Backup | Self::Restore | Self::OldController | Self::Upgrade => RESTORE_SINCE,
             Self::Database => DATABASES_SINCE,
-            Self::PublicCertificate | Self::Answers => crate::ledger::ARBITER_SINCE,
+            Self::PublicCertificate | Self::Answers | Self::Work => crate::ledger::ARBITER_SINCE,
             Self::UsersFail => crate::ledger::SERVED_SINCE,
             Self::Comparison => INSIGHT_SINCE,
             Self::Duplicate | Self::Storage | Self::OutdatedFile => crate::ledger::OPERATIONS_SINCE,

@@ -1,6 +1,6 @@
 //! The open alarms, and the notifications (notices) that some receiver still lacks.
 
-use std::collections::{BTreeMap, VecDeque};
+use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::sync::Arc;
 
 use biplane_model::{
@@ -8,6 +8,7 @@ use biplane_model::{
 };
 use serde::{Deserialize, Serialize};
 
+use super::incident::Incident;
 use super::kind::AlarmKind;
 use crate::ledger::author::{Attribution, shortened};
 use crate::ledger::store::store;
@@ -49,6 +50,9 @@ pub struct Alarm {
     /// For `site-lost`, the groups whose `ask` or `held` it covers. Since ruleset 13.
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
     pub needing_person: BTreeMap<GroupName, AlarmKind>,
+    /// Since ruleset 14.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub incident: Option<Incident>,
 }
 
 named! {
@@ -78,6 +82,19 @@ pub struct Notice {
     /// Whether a merged alarm covers this one. Since ruleset 13.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub covered: bool,
+    /// Absent if it is for all receivers. Since ruleset 14.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub only_for: Option<Readers>,
+}
+
+/// The two kinds of receiver.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "kebab-case")]
+pub enum Readers {
+    /// Chats and pagers, which get incidents.
+    People,
+    /// All others, which get each alarm.
+    Programs,
 }
 
 /// The open alarms and the undelivered notifications.
@@ -92,6 +109,9 @@ pub struct Alarms {
     /// Since ruleset 12.
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
     pub covered: BTreeMap<AlarmId, AlarmId>,
+    /// The tickets that chats and pagers get only if they outlast their incident. Since ruleset 14.
+    #[serde(default, skip_serializing_if = "BTreeSet::is_empty")]
+    pub muted: BTreeSet<AlarmId>,
 }
 
 impl Alarms {

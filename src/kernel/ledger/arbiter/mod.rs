@@ -10,6 +10,7 @@
 //! 4. Every move has a deadline: `steps` and `way_back`.
 
 mod before_14;
+pub(super) mod cure;
 mod failover;
 mod optional;
 mod start;

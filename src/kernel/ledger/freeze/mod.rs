@@ -4,3 +4,4 @@ pub(super) mod apply;
 pub(super) mod exclusion;
 pub(super) mod restriction;
 pub(super) mod rewind;
+pub(super) mod work;

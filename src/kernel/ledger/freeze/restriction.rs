@@ -65,6 +65,8 @@ store! {
         pub(super) drains: BTreeMap<PlaneName, Restriction>,
         /// The reason for each plane's drain.
         pub(super) drained: BTreeMap<PlaneName, Reason>,
+        /// The work that was announced at each site. It may have expired.
+        pub(super) work: BTreeMap<biplane_model::SiteName, Restriction>,
     }
 }
 

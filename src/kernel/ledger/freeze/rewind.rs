@@ -28,7 +28,12 @@ pub(crate) fn rewind(ledger: &mut Ledger) -> BTreeMap<FreezeName, WallTime> {
             redate(placed, now);
         }
     }
-    ledger.freezes.drains.values_mut().for_each(|placed| redate(placed, now));
+    ledger
+        .freezes
+        .drains
+        .values_mut()
+        .chain(ledger.freezes.work.values_mut())
+        .for_each(|placed| redate(placed, now));
     replaced
 }
 

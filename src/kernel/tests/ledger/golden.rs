@@ -285,6 +285,7 @@ fn later_stories(mut each: impl FnMut(&str, Vec<u8>)) {
     ways_in::story_of_ways_in(&mut each);
     ways_in::story_of_all_gateways(&mut each);
     standby::story_of_site_drills(&mut each);
+    incidents::story_of_work(&mut each);
     databases::story_of_failed_restart(&mut each);
     databases::story_of_applications(&mut each);
 }
@@ -310,6 +311,7 @@ fn there_is_a_golden_file_for_each_command() {
         Command::Advance { .. } => "advance",
         Command::Freeze { .. } => "freeze",
         Command::Drain { .. } => "drain",
+        Command::Work { .. } => "work",
         Command::Raise { .. } => "raise",
         Command::RewindTime { .. } => "rewind-time",
         Command::Upgrade(_) => "upgrade",

@@ -24,6 +24,7 @@ mod faults;
 mod follows;
 mod gateways;
 mod golden;
+mod incidents;
 mod kinds;
 mod leases;
 mod members;

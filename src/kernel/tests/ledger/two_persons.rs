@@ -64,6 +64,7 @@ fn commands_of_one_operator(book: &TestLedger) -> Vec<Value> {
     }
     for plane in ["east", "west"] {
         all.push(json!({ "drain": { "plane": plane, "on": true } }));
+        all.push(json!({ "work": { "site": plane, "for_ms": 60_000, "reason": "" } }));
         all.push(json!({ "evacuate": { "plane": plane, "at_once": 10 } }));
     }
     for yes in [false, true] {

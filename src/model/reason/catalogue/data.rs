@@ -41,13 +41,16 @@ catalogue! {
     data_no_primary(name) = "no plane has the lease of {name}";
     data_not_adopted(name, plane, note) =
         "no agent has run the primary of {name} on {plane} yet[ ({note})]: run `biplane database check agent.toml` there, \
+         and start the agent; if the primary is on the other plane, switch the group there"
+        => "no agent has run the primary of {name} on {plane} yet[ ({note})]: run `biplane database check /etc/biplane/agent.toml` there, \
          and start the agent; if the primary is on the other plane, switch the group there";
     data_not_streaming(name, standby, primary) = "{name} on {standby} is not connected to the primary on {primary}";
     data_server_note(why, note) = "{why}[ ({note})]";
     data_standby_behind(name, standby, lag_ms, address) =
         "{name} on {standby} is {lag_ms:span} behind, or the primary's agent does not reach the agent at {address}";
     data_state_unknown(name, plane, note) =
-        "the agent on {plane} cannot read the state of {name}[ ({note})]: run `biplane database check agent.toml` there";
+        "the agent on {plane} cannot read the state of {name}[ ({note})]: run `biplane database check agent.toml` there"
+        => "the agent on {plane} cannot read the state of {name}[ ({note})]: run `biplane database check /etc/biplane/agent.toml` there";
     data_synchronous_suspended(why) = "synchronous commits are suspended: {why}";
     data_unconfirmed(name, primary) = "the agent on {primary} has not confirmed yet that the standby of {name} keeps up";
 }

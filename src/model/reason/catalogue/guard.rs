@@ -32,7 +32,7 @@ catalogue! {
     hold_target_not_good(health) = "the target is not known to be good: {health}"
         => "the target is not known to be healthy: {health}";
     hold_target_unstable() = "the target flapped too often: unstable (`biplane ack` of that alarm takes it as calm)"
-        => "the target flapped too often (`biplane ack` of the alarm `unstable` allows it again)";
+        => "the target flapped too often (acknowledging the alarm `unstable` allows it again)";
     hold_too_few_sites() = "automation is off: observers stand at fewer than three sites"
         => "automation is off: observers are at fewer than three sites";
     hold_unproven(service) =

@@ -66,6 +66,8 @@ catalogue! {
     no_plane_may_run(group) = "{group} may run on neither plane: `biplane switch {group} --to PLANE --forced`";
     no_standby_agent(group, to) =
         "no agent of {group} is registered on {to}, so the service would not start there. Start `biplane agent` on its \
+         hosts; if it is running, its log says why it is rejected"
+        => "no agent of {group} is registered on {to}, so the service would not start there. Start the agent's unit on its \
          hosts; if it is running, its log says why it is rejected";
     plane_activated(plane, group, epoch, proof, unconfirmed) =
         "{plane} may act for {group} at epoch {epoch}: {proof}[; {unconfirmed}]"
@@ -75,6 +77,8 @@ catalogue! {
          Restart the agent; if it is running, its log says why its reports are rejected";
     standby_agents_silent(group, to) =
         "all agents of {group} on {to} have stopped reporting, so the service would not start there. Restart `biplane agent` \
+         on its hosts; if it is running, read its log"
+        => "all agents of {group} on {to} have stopped reporting, so the service would not start there. Restart the agent's unit \
          on its hosts; if it is running, read its log";
     stop_unconfirmed(name, host, more) = "{name} on {host}[ and {more} more] never said that it had stopped"
         => "{name} on {host}[ and {more} more] never confirmed that it had stopped";

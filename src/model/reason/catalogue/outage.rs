@@ -6,7 +6,8 @@ catalogue! {
     check_saw(check, service, plane, saw) = "check[ {check}][ of {service}][ on {plane}]: {saw}";
     groups_moved(groups, count) = "{groups} {count:has} moved";
     groups_moving(groups, count) = "{groups} {count:is} moving";
-    groups_staying(groups, count) = "{groups} {count:is} still there (`biplane explain` says why)";
+    groups_staying(groups, count) = "{groups} {count:is} still there (`biplane explain` says why)"
+        => "{groups} {count:is} still there (`biplane status` says why)";
     groups_waiting(groups, count) = "{groups} {count:waits} for you (`biplane pending`)";
     no_group_there() = "no group was active there";
     only_observer_at(site) = "it is the only observer at site {site}";

@@ -22,7 +22,8 @@ catalogue! {
     drill_verified(to) = "every path to {to} was verified";
     driver_failing(path, why) = "{path} cannot follow the route: {why}";
     driver_target(name) = "driver target {name}";
-    driver_target_failing(name, why) = "driver target {name} may not follow a switchover: {why}; `biplane driver --check driver.toml` tries it";
+    driver_target_failing(name, why) = "driver target {name} may not follow a switchover: {why}; `biplane driver --check driver.toml` tries it"
+        => "driver target {name} may not follow a switchover: {why}; `biplane driver --check /etc/biplane/driver.toml` tries it";
     endpoints_equal(service, endpoint) = "both planes of {service} are checked at {endpoint}";
     failover_done_broken(group, from, to, why) =
         "the route of {group} has moved from {from} to {to}, but not all users arrive: {why:clauses}; see `biplane explain {group}`"

@@ -47,12 +47,12 @@ catalogue! {
         "not verified in time ({missing}), and a rollback would lose what {to} wrote: make sure that these follow the \
          route, or switch by hand"
         => "not verified in time ({missing}), and a rollback would lose what {to} wrote: make sure that these follow the \
-            route, then run `biplane switchover retry` with the switchover's id";
+            route, then retry the switchover";
     unverified_source_down(missing, from) =
         "not verified in time ({missing}), and {from} is not up, so there is no rollback: make sure that these follow the \
          route, or switch by hand"
         => "not verified in time ({missing}), and {from} is not up, so there is no rollback: make sure that these follow the \
-            route, then run `biplane switchover retry` with the switchover's id";
+            route, then retry the switchover";
     verified(to) = "verified: users are sent to {to}";
     verified_with_late_gateways(to, worst) = "verified: users are sent to {to}; {worst}";
 }

@@ -50,9 +50,9 @@ catalogue! {
     switchover_changed(id, state, outcome, drill) = "{id} {state}[: {outcome}][ (an exercise: {drill})]"
         => "{id} {state:ending}[: {outcome}][ (drill {drill})]";
     switchover_expired(id, group, plane) =
-        "{id} was given up at its deadline, so {group} stays on {plane}: `biplane switchover show {id}` has its steps";
+        "{id} was given up at its deadline, so {group} stays on {plane}: `biplane explain {id}` has its steps";
     switchover_overdue(id, group, state) =
-        "{id} of {group} is still {state} after its deadline: `biplane switchover show {id}` says what it waits for; resume or abort it";
+        "{id} of {group} is still {state} after its deadline: `biplane explain {id}` says what it waits for; resume or abort it";
     switchover_overtaken(old, id) = "{old} overtaken by {id}" => "{old} cancelled: replaced by {id}";
     switchover_started(id, group, from, to, switchover_kind, by, cause, drill) =
         "{id} begun: {group} from {from} to {to}, {switchover_kind}, by {by}[: {cause}][ (an exercise: {drill})]"

@@ -1,0 +1,19 @@
+# Alertmanager's settings for Biplane. Give each receiver its address: docs/guides/alerting.md.
+route:
+  receiver: tickets
+  group_by: [cluster, alertname]
+  routes:
+    # The alarms of one cause are one page.
+    - matchers: [severity="page"]
+      receiver: pager
+      group_by: [cluster, cause]
+      group_wait: 5s
+      group_interval: 1m
+    - matchers: [alertname="BiplaneAlive"]
+      receiver: heartbeat
+      group_interval: 1m
+      repeat_interval: 1m
+receivers:
+  - name: pager
+  - name: tickets
+  - name: heartbeat
