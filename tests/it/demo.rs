@@ -189,7 +189,7 @@ fn killed_demo_leaves_no_child_processes() {
     let keep = TestDir::new();
     let dir = keep.path().to_str().unwrap();
     let mut demo = Running::biplane(&["demo", "--stay", "--keep", dir]);
-    demo.wait_for_line("ok  start", STORY);
+    demo.wait_for_line("ok  three controllers", STORY);
     assert_eq!(children_of(demo.pid()).len(), 6, "three nodes, a gateway, two planes");
     demo.kill();
     until(SOON, || match children_of(demo.pid()) {

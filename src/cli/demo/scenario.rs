@@ -56,7 +56,7 @@ pub(super) trait Scenario: Sized {
 
     fn reach(&self) -> &Reach;
 
-    /// Runs one step and records its result.
+    /// Runs one step and records its result. People read its description; `name` is for scripts.
     async fn step<T: StepResult>(
         &mut self,
         name: &'static str,
@@ -67,9 +67,7 @@ pub(super) trait Scenario: Sized {
         let ms = whole_ms(began.elapsed());
         let missing = acted.as_ref().err().cloned();
         match &acted {
-            Ok(description) => {
-                self.timeline().event(&format!("ok  {name}: {}", description.words()))
-            }
+            Ok(description) => self.timeline().event(&format!("ok  {}", description.words())),
             Err(missing) => self.timeline().event(&format!("NOT {name}: {missing}")),
         }
         self.steps().push(Step { name, ok: missing.is_none(), ms, missing });

@@ -104,9 +104,11 @@ impl Story {
         .await?;
         self.log.count_from_now();
         self.step("steady", Self::steady).await?;
+        self.timeline.text("\nThe active plane fails:\n");
         self.summary.plane = self.plane_out(None).await?;
         self.step("plane-back", Self::plane_back).await?;
         self.step("switch-back", Self::switch_home).await?;
+        self.timeline.text("\nThe active plane and the leading controller fail together:\n");
         let leader = self.leader().await?;
         self.summary.plane_and_leader = self.plane_out(Some(leader)).await?;
         self.step("start-again", async |story| story.start_again(leader).await).await?;
@@ -114,6 +116,7 @@ impl Story {
         if !self.shows_green_outage {
             return Ok(());
         }
+        self.timeline.text("\nOrders fail, although all health checks pass:\n");
         self.step("http-gateways", Self::start_shoppers).await?;
         let before = self.switchover("last").await.ok().map(|record| record.id);
         let (made, _) = self.step("cart-fails", Self::break_cart).await?;

@@ -100,7 +100,10 @@ impl Summary {
                 counted(orders_lost, "order")
             );
         }
-        let _ = writeln!(text, "  requests through the gateway: {sent} sent, {failed} failed");
+        let _ = writeln!(
+            text,
+            "  page views (not orders) in the whole demo: {sent} sent, {failed} failed"
+        );
         let _ = writeln!(text, "  log of all requests: {}", self.log);
         text
     }

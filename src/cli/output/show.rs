@@ -87,7 +87,8 @@ fn databases<'a>(groups: impl IntoIterator<Item = &'a GroupStatus>) -> String {
         let Some(shown) = &group.database else { continue };
         text.push('\n');
         text.push_str(&database::summary(shown));
-        text.extend(group.lease.iter().map(|it| database::item(&format!("lease: {}", it.words()))));
+        let fenced = group.lease.iter().filter(|it| it.fence.is_some());
+        text.extend(fenced.map(|it| database::item(&format!("lease: {}", it.words()))));
     }
     text
 }

@@ -160,12 +160,10 @@ impl Incident {
         };
         match State::from_name(state) {
             Some(State::Done) => {
-                let after = self.took("recovered").map(Duration::from_millis).map(duration);
-                let after = after.map_or_else(String::new, |after| {
-                    if self.outage {
-                        format!(" at most {after} after the fault")
-                    } else {
-                        format!(" within {after}")
+                let after = self.took("recovered").map_or_else(String::new, |ms| {
+                    match self.took("detected").filter(|_| self.outage) {
+                        Some(unseen) => format!(" {}", after_fault(ms.saturating_sub(unseen), ms)),
+                        None => format!(" within {}", duration(Duration::from_millis(ms))),
                     }
                 });
                 sentences.push(format!("{who}."));
@@ -280,6 +278,12 @@ fn located(record: &SwitchoverRecord) -> Vec<FailedService> {
     let plane = record.from.to_string();
     let located = |(service, seen_by)| FailedService { service, plane: plane.clone(), seen_by };
     found.into_iter().map(located).collect()
+}
+
+/// Says when something happened: first as measured from the detection, and then as a bound.
+pub(super) fn after_fault(since_detection_ms: u64, bound_ms: u64) -> String {
+    let [measured, bound] = [since_detection_ms, bound_ms].map(Duration::from_millis).map(duration);
+    format!("{measured} after the detection, and at most {bound} after the fault")
 }
 
 /// Computes the stages. The fault may have begun up to one check interval before its detection, and

@@ -8,7 +8,7 @@ use biplane_kernel::served::UserImpact;
 use biplane_kernel::switchover::FailedCheck;
 use biplane_model::{GatewayName, Stamp, whole_ms};
 
-use super::incident::{FailedService, Incident, Stage, format_utc};
+use super::incident::{FailedService, Incident, Stage, after_fault, format_utc};
 use super::months::table;
 use super::{Format, Goals};
 use crate::output::page;
@@ -57,7 +57,21 @@ fn count_of(number: u64, noun: &str) -> String {
 
 /// Returns an upper bound on the milliseconds from the fault to `until`.
 fn since_fault(outage: &Outage, until: Stamp) -> u64 {
-    outage.seen_within_ms + whole_ms(until.at.since(outage.detected.at))
+    outage.seen_within_ms + since_detection(outage, until)
+}
+
+fn since_detection(outage: &Outage, until: Stamp) -> u64 {
+    whole_ms(until.at.since(outage.detected.at))
+}
+
+/// Returns how long an outage lasted. Only gateways measure when it began.
+fn lasted(outage: &Outage, end: Stamp) -> String {
+    let bound = millis(since_fault(outage, end));
+    if outage.found_by_gateways {
+        bound
+    } else {
+        format!("{} to {bound}", millis(since_detection(outage, end)))
+    }
 }
 
 impl Incident {
@@ -104,7 +118,7 @@ fn summary(outage: &Outage) -> Vec<String> {
         || format!("The outage is not over: `biplane explain {group}` says what to do."),
         |end| {
             let after =
-                format!("at most {} after the fault", millis(since_fault(outage, end.when)));
+                after_fault(since_detection(outage, end.when), since_fault(outage, end.when));
             match end.result {
                 OutageResult::Recovered if outage.found_by_gateways => {
                     format!("Users were served again on {plane} {after}.")
@@ -166,7 +180,7 @@ pub(super) fn list(outages: &[Outage], format: Format) -> String {
             outage.group.to_string(),
             outage.plane.to_string(),
             format_utc(outage.detected.wall),
-            outage.end.map(|end| millis(since_fault(outage, end.when))).unwrap_or_default(),
+            outage.end.map(|end| lasted(outage, end.when)).unwrap_or_default(),
             outage.end.map_or("not over", |end| end.result.as_str()).to_owned(),
         ]
     });

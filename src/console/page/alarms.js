@@ -7,7 +7,7 @@ import { stop } from "./format.js";
 import { live, read } from "./live.js";
 import { marked, prose, section, when } from "./parts.js";
 
-/** The most alarms that are listed under one cause. */
+/** The most alarms of one cause that show before a person asks for the others. */
 const LISTED = 6;
 
 /** The causes that have alarms, worst first, as `{ title, isCritical, ids, alarms }`. The overview may lack the alarms of some ids. */
@@ -40,10 +40,12 @@ function causeItem({ title, isCritical, ids, alarms }) {
   const known = ids.length > alarms.length ? read("/v1/alarms", { fixed: true, every: 5000 }).data ?? [] : alarms;
   const all = known.filter(it => ids.includes(it.id));
   const listed = alarms.slice(0, LISTED);
-  const more = ids.length - listed.length;
+  const folded = alarms.slice(LISTED);
+  const more = ids.length - alarms.length;
   return h("li", { key: title },
     h("h3", isCritical ? marked("wrong", "down", title) : marked("warn", "warn", title)),
     listed.map(alarm => alarmItem(alarm, ids.length === 1)),
+    folded.length > 0 && h("details", h("summary", `${folded.length} more with this cause`), folded.map(alarm => alarmItem(alarm, false))),
     more > 0 && h("p.soft", listed.length > 0 ? `${more} more: ` : "To list them: ", h("code", "biplane alarms")),
     ids.length > 1 && buttons(acknowledgeAll(title, all)));
 }

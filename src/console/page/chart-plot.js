@@ -68,7 +68,7 @@ function options(host, panel, lines, hasTimes) {
   const series = ({ faint, place }) => {
     const stroke = colour(place ? "--second-plane" : "--first-plane");
     return {
-      stroke: faint ? `${stroke}66` : stroke, width: faint ? 1 : 2, dash: place ? [6, 3].map(it => it * devicePixelRatio) : undefined,
+      stroke: faint ? `${stroke}66` : stroke, width: faint ? 1 : place ? 3.5 : 1.5,
       fill: panel.filled ? `${stroke}1f` : undefined, gaps,
       points: { show: false, filter: faint ? null : isolated, size: 5, stroke, fill: stroke },
     };

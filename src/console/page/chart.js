@@ -6,9 +6,10 @@ import {
   HEALTH, dateAndTime, extent, healthDuring, markWords, middle, panelsOf, stepAt, timeOfDay, valueAt, zoneName,
 } from "./chart-data.js";
 import { drawPlot, dropOldPlots } from "./chart-plot.js";
+import { consoleLink } from "./cluster.js";
 import { h } from "./dom.js";
 import { span } from "./format.js";
-import { now, read, redraw } from "./live.js";
+import { live, now, read, redraw } from "./live.js";
 import { loaded, section, table, when } from "./parts.js";
 
 const [SHORT, HOUR, DAY] = [600000, 3600000, 86400000];
@@ -186,6 +187,14 @@ function asTable(chart, panels) {
     times.length > TABLE_ROWS && h("p.soft", `These are the newest ${TABLE_ROWS} of ${times.length} steps.`));
 }
 
+/** Links to this page on the other controllers that run. Each keeps its own charts. */
+function otherCharts(controller) {
+  const others = live.overview.members.filter(it => it.api && it.role !== "lost" && it.name !== controller);
+  return others.length > 0 && [
+    "Another may have more: ", others.map((it, place) => [place > 0 && " or ", consoleLink(it, `the charts of ${it.name}`)]), ". ",
+  ];
+}
+
 /** Says where the data comes from, and what is missing. */
 function origin({ gateways, checks, controller, since, from, over_limit: overLimit }) {
   const steps = [...new Set([gateways, checks].filter(Boolean).map(it => span(it.step_ms).replace(" ", "\u00a0")))];
@@ -195,13 +204,14 @@ function origin({ gateways, checks, controller, since, from, over_limit: overLim
     checks && `Health checks are those of controller ${controller}. `,
     overLimit && "Some charts are missing, because the controller records a limited number of groups. ",
     `Controller ${controller} has ${since > from ? "no data from before" : "data since"} `, when(since), ". ",
+    since > from && otherCharts(controller),
     steps.length > 0 && `One value every ${steps.join(" or ")}. `);
 }
 
 function draw(chart) {
   if (chart.since >= chart.until) {
     return h("p.soft", `This is too old for a chart: controller ${chart.controller} has no data from before `, when(chart.since),
-      ". Each controller keeps a day, and starts again when it restarts.");
+      ". Each controller keeps a day, and starts again when it restarts. ", otherCharts(chart.controller));
   }
   const panels = panelsOf(chart);
   const until = Math.min(chart.until, Math.ceil(now() / REFRESH) * REFRESH);

@@ -44,6 +44,10 @@ export function span(ms) {
   return count(Math.floor(s / 86400), "day");
 }
 
+/** Renders text in which no line ends between a number and its unit. */
+export const keepUnits = text => text.split(/(\b\d[\d.,]* (?:%|(?:ms|s|min|h|days?|[kMG]i?B)\b))/).map((piece, place) => (
+  place % 2 ? h("span.unbroken", piece) : piece));
+
 /** Formats a duration in whole seconds, for text that is redrawn every second. */
 export const seconds = ms => (ms < 1000 ? "0 s" : span(Math.floor(ms / 1000) * 1000));
 

@@ -4,7 +4,7 @@
 
 import { lossFigure } from "./database.js";
 import { h } from "./dom.js";
-import { count, span } from "./format.js";
+import { count, keepUnits, span } from "./format.js";
 
 const FAILED = "Requests failed for users";
 const whole = number => number.toLocaleString("en");
@@ -31,14 +31,17 @@ export function lossFigures(record, hasFailed) {
   ];
 }
 
-/** A duration, against its goal if it has one. */
-export function timeFigure(label, { ms, goal }) {
+/** A duration, against its goal if it has one. `ms` includes `unseen`, the longest time for which a fault may have gone undetected. */
+export function timeFigure(label, { ms, goal, unseen = 0 }) {
   const isLate = goal && ms > goal;
-  const note = goal && `${isLate ? "missed the goal of" : "the goal is"} ${span(goal)}`;
-  return { label, value: span(ms), note, tone: isLate && "wrong" };
+  const note = [
+    unseen > 0 && `since the detection, and at most ${span(ms)} since the fault`,
+    goal && `${isLate ? "missed the goal of" : "the goal is"} ${span(goal)}`,
+  ].filter(Boolean).join("; ");
+  return { label, value: span(ms - unseen), note, tone: isLate && "wrong" };
 }
 
 export const impact = figures => figures.length > 0 && h("dl.impact", figures.map(({ label, value, note, tone }) => h("div", { key: label },
-  h("dt.small.soft", label), h("dd", h("b", { class: tone }, value), note && h("span.small.soft", note)))));
+  h("dt.small.soft", label), h("dd", h("b", { class: tone }, keepUnits(value)), note && h("span.small.soft", keepUnits(note))))));
 
 export const impactText = figures => figures.map(({ label, value, note }) => `${label}: ${value}${note ? ` (${note})` : ""}`).join("\n");

@@ -34,7 +34,8 @@ function incident(outage) {
   const { data, error } = read(query("/v1/events", { group, from: detected.wall, until: end && end.when.wall + 10000, limit: 100 }));
   // Whether a move has served users is the result of the switchover, not of the outage.
   const mark = !end ? MARKS.failed : end.result === "recovered" ? MARKS.done : MARKS.step;
-  const lasted = end ? timeFigure("Lasted at most", { ms: sinceFault(outage, end.when), goal: live.overview.goals.recover_ms })
+  const unseen = outage.found_by_gateways ? 0 : outage.seen_within_ms;
+  const lasted = end ? timeFigure("Lasted", { ms: sinceFault(outage, end.when), unseen, goal: live.overview.goals.recover_ms })
     : isCurrent() && { label: "Lasted so far", value: seconds(now() - detected.wall), note: "since it was detected", tone: "wrong" };
   const details = [
     ...held.map(it => `It was not moved for ${span(it.ms)}: ${stop(it.why)}`), setback && `Users tried the other plane: ${stop(setback)}`,

@@ -2,7 +2,7 @@
 
 import { databaseRole } from "./database.js";
 import { h } from "./dom.js";
-import { count, localClock, localDay, localExact, moment, seconds, stop } from "./format.js";
+import { count, keepUnits, localClock, localDay, localExact, moment, seconds, stop } from "./format.js";
 import { sign } from "./icons.js";
 import { live, now } from "./live.js";
 
@@ -54,8 +54,12 @@ export const groupLink = name => h("a", { href: `#/group/${name}` }, name);
 export const siteLink = (name, words = name) => h("a", { href: `#/site/${name}` }, words);
 export const switchoverLink = (id, words = id) => h("a", { href: `#/switchover/${id}` }, words);
 
-/** Renders a message from the API, with text between backticks as code. */
-export const prose = text => text.split(/`([^`]+)`/).map((piece, place) => (place % 2 ? h("code", piece) : piece));
+const ISO_TIME = /(\d{4}-\d\d-\d\dT\d\d:\d\d:\d\d(?:\.\d{3})?Z)/;
+const localTimes = text => text.split(ISO_TIME).map((piece, place) => (
+  place % 2 && Date.parse(piece) ? when(Date.parse(piece)) : keepUnits(piece)));
+
+/** Renders a message from the API, with text between backticks as code, and times in the local time zone. */
+export const prose = text => text.split(/`([^`]+)`/).map((piece, place) => (place % 2 ? h("code", piece) : localTimes(piece)));
 
 export const section = (title, ...children) => h("section.stack.panel", h("h2", title), children);
 /** A section that shows only its title until a person opens it, or `open` becomes true. */
@@ -126,8 +130,11 @@ function tone(event) {
 const NOUNS = { s: "Switchover", p: "Approval request", a: "Alarm", d: "Drill", g: "Shift", v: "Evacuation" };
 
 /** Returns an event's text for a timeline. Adds its group, and replaces a leading id by a noun. */
-export function eventWords({ group, text }) {
-  const words = text.replace(/^([spadgv])\d+-\d+/, (_, letter) => NOUNS[letter]);
+export function eventWords({ group, text, reasons }) {
+  const { kind, fields } = reasons?.text ?? {};
+  const words = kind === "alarm_raised" ? `Alarm: ${text.slice(text.indexOf(": ") + 2)}`
+    : kind === "alarm_cleared" ? `The alarm about ${fields.subject} has ended (${fields.alarm_kind.replaceAll("-", " ")})`
+      : text.replace(/^([spadgv])\d+-\d+/, (_, letter) => NOUNS[letter]);
   return group && !words.includes(group) ? `${group}: ${words}` : words;
 }
 

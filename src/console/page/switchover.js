@@ -64,13 +64,14 @@ export function stages(record) {
     ["Switched", step(record, "routed", "verifying")],
     ["Recovered", serves && doneStep(record), goals.recover_ms, !isVerified(record)],
   ].filter(([, at]) => at).map(([name, at, goal, isDoubtful]) => (
-    { name, wall: at.wall, ms: before + at.at - first.at, goal: outage && goal, isDoubtful }));
+    { name, wall: at.wall, ms: before + at.at - first.at, unseen: before, goal: outage && goal, isDoubtful }));
 }
 
 export function againstGoal({ ms, goal, isDoubtful }) {
   if (!goal) return span(ms);
-  if (isDoubtful && ms <= goal) return `${span(ms)}, goal ${span(goal)}`;
-  return ms <= goal ? good(`${span(ms)}, goal ${span(goal)}`) : bad(`${span(ms)}, missed the goal of ${span(goal)}`);
+  const bound = `at most ${span(ms)}`;
+  if (isDoubtful && ms <= goal) return `${bound}, goal ${span(goal)}`;
+  return ms <= goal ? good(`${bound}, goal ${span(goal)}`) : bad(`${bound}, missed the goal of ${span(goal)}`);
 }
 
 /** The figures of a switchover's impact. */

@@ -73,7 +73,7 @@ fn client_confirms_what_biplane_reports_as_lost() {
 fn killed_demo_leaves_no_server_agent_or_guard() {
     let keep = TestDir::new();
     let mut demo = start(keep.path(), &["--once"]);
-    demo.wait_for_line("ok  start", STORY);
+    demo.wait_for_line("ok  a client writes", STORY);
     let running = processes_in(keep.path()).join("\n");
     assert!(running.contains("--guard") && running.contains("postgres -D"), "{running}");
     demo.kill();

@@ -17,7 +17,7 @@ use biplane_model::{
 use super::apply::{clear_alarm, needs_each_alarm, raise_alarm};
 use super::kind::AlarmKind;
 use super::state::{Alarm, Condition};
-use crate::ledger::since::ATTEMPTS_SINCE;
+use crate::ledger::since::{ARBITER_SINCE, ATTEMPTS_SINCE};
 use crate::ledger::state::{Entry, Ledger};
 use crate::ledger::users::errors::left_for_user_errors;
 use crate::ledger::{Applied, WATCHED_SINCE, limits};
@@ -207,6 +207,10 @@ fn end_text(ledger: &Ledger, alarm: &Alarm, group: &GroupName) -> Option<Reason>
             _ if ledger.watched_move(group).is_some_and(|(_, it, _)| it.id == *id) => {
                 reasons::trial_moved(&group, &from, &to, &whole_ms(limits::MOVE_WATCHED))
             }
+            _ if ledger.ruleset() >= ARBITER_SINCE => {
+                let bound = max_outage_ms(ledger, switchover);
+                reasons::failover_served(&group, &from, &to, &recovery_ms(switchover), &bound)
+            }
             _ => reasons::failover_done(&group, &from, &to, &max_outage_ms(ledger, switchover)),
         }),
         State::Undone => Some(reasons::failover_undone(&what, &group, &to, &from, &outcome)),
@@ -216,14 +220,18 @@ fn end_text(ledger: &Ledger, alarm: &Alarm, group: &GroupName) -> Option<Reason>
     }
 }
 
+/// Returns the milliseconds from the detection of the fault until the new plane was verified.
+fn recovery_ms(switchover: &Switchover) -> Option<u64> {
+    let detected = switchover.steps.iter().find(|step| step.step == Step::Detected)?;
+    Some(switchover.done_step()?.at.0.saturating_sub(detected.at.0))
+}
+
 /// Returns an upper bound on the outage in milliseconds: from the earliest time that the fault can
 /// have begun until the new plane was verified.
 fn max_outage_ms(ledger: &Ledger, switchover: &Switchover) -> Option<u64> {
-    let detected = switchover.steps.iter().find(|step| step.step == Step::Detected)?;
-    let end = switchover.done_step()?;
     let measured = switchover.impact.seen_within_ms;
     let before = measured.or_else(|| ledger.seen_within_ms(&switchover.group)).unwrap_or_default();
-    Some(before.saturating_add(end.at.0.saturating_sub(detected.at.0)))
+    Some(before.saturating_add(recovery_ms(switchover)?))
 }
 
 /// Returns the closing text for a shared alarm, or `None` while any of its failovers is in
@@ -245,6 +253,7 @@ fn shared_end_text(ledger: &Ledger, alarm: &Alarm) -> Option<Reason> {
     let mut stuck = Vec::new();
     let mut others = Vec::new();
     let mut longest = None;
+    let mut slowest = None;
     let mut unverified = Vec::new();
     let mut broken = Vec::new();
     for switchover in switchovers_since(ledger, alarm).filter(own) {
@@ -257,6 +266,7 @@ fn shared_end_text(ledger: &Ledger, alarm: &Alarm) -> Option<Reason> {
                     Some(VerificationResult::Broken) => broken.push(group),
                     Some(VerificationResult::Verified) | None => {}
                 }
+                slowest = slowest.max(recovery_ms(switchover));
                 longest = longest.max(max_outage_ms(ledger, switchover));
             }
             State::Stuck => stuck.push(group),
@@ -269,7 +279,12 @@ fn shared_end_text(ledger: &Ledger, alarm: &Alarm) -> Option<Reason> {
     let unfinished = (!others.is_empty())
         .then(|| reasons::failovers_unfinished(&others.len(), &first_few(&others)));
     if unverified.is_empty() && broken.is_empty() {
-        return Some(reasons::failovers_done(&moved.len(), &way, &longest, &stuck, &unfinished));
+        let count = moved.len();
+        return Some(if ledger.ruleset() >= ARBITER_SINCE {
+            reasons::failovers_served(&count, &way, &slowest, &longest, &stuck, &unfinished)
+        } else {
+            reasons::failovers_done(&count, &way, &longest, &stuck, &unfinished)
+        });
     }
     let verified = moved.len().saturating_sub(unverified.len() + broken.len());
     let [unverified, broken] =

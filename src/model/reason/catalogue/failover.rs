@@ -15,6 +15,9 @@ catalogue! {
     failover_overtaken(what, group, to, reason) =
         "another move took the place of the {what} of {group} to {to}[: {reason}]"
         => "another switchover superseded the {what} of {group} to {to}[: {reason}]";
+    failover_served(group, from, to, detected_ms, outage_ms) =
+        "{group} has moved from {from} to {to}, and is served there[, {detected_ms:spoken} after the fault was \
+         detected][ and at most {outage_ms:spoken} after it began]";
     failover_started(group, from, to, reason) = "{group} fails over from {from} to {to}[: {reason}]";
     failover_stuck(what, group, from, to, reason, id) =
         "the {what} of {group} from {from} to {to} is stuck, and a person has to act[: {reason}]; `biplane explain {id}` \
@@ -31,6 +34,9 @@ catalogue! {
          {stuck}][; {unfinished}]; `biplane status` shows all"
         => "{count} groups have moved from {way}, and are served there[, at most {outage_ms:spoken} after the fault][; \
             {stuck}][; {unfinished}]; `biplane status` shows all";
+    failovers_served(count, way, detected_ms, outage_ms, stuck, unfinished) =
+        "{count} groups have moved from {way}, and are served there[, {detected_ms:spoken} after the fault was \
+         detected][ and at most {outage_ms:spoken} after it began][; {stuck}][; {unfinished}]; `biplane status` shows all";
     failovers_started(count, from, to, groups) =
         "{count} groups and maybe more fail over from {from} to {to}: {groups}; `biplane status` shows all"
         => "at least {count} groups fail over from {from} to {to}: {groups}; `biplane status` shows all";
