@@ -91,20 +91,26 @@ impl Recorder {
             .map_err(|error| error.to_string())?;
         let mut outputs = Digest::default();
         let mut states = States::default();
-        let mut kinds = Vec::new();
+        let (mut kinds, mut written) = (Vec::new(), Vec::new());
         let mut resumed = Resumed::new(self.boot.seed ^ self.boot.recovered.incarnation.0);
         for (number, (now, input)) in (0..).zip(self.inputs.iter().flatten()) {
             again.handle(*now, input.clone());
             let mut turn = Digest::default();
             kinds.clear();
+            written.clear();
             while let Some(output) = again.poll() {
                 digest_whole(&mut turn, &mut states, &output);
                 kinds.push(output.kind());
+                if let Output::Persist(batch) = output {
+                    written.extend(batch.entries.iter().map(|it| it.data.clone()));
+                }
             }
             outputs.word(turn.value());
-            resumed
-                .took(number, &again, (*now, input), turn)
-                .map_err(|why| format!("{why}; at {now:?}, the original gave {kinds:?}"))?;
+            resumed.took(number, &again, (*now, input), turn).map_err(|why| {
+                format!(
+                    "{why}; at {now:?}, the original gave {kinds:?}, with the entries {written:?}"
+                )
+            })?;
         }
         let mut recorded = self.outputs;
         if !self.full {
