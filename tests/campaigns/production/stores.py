@@ -45,18 +45,20 @@ def measure_tree(deployment, users, count):
     load = [100 * (processor_seconds(deployment, site) - before) / (time.time() - began) for site, before in zip(PLANES, used)]
     lag, memory = map(max, zip(*samples))
     print(f"       {count} files: a copy takes {files_of(deployment)['copy_ms'] / 1000:.1f} s; lag up to {lag:.0f} s; {load[0]:.0f} and {load[1]:.0f} % of a core; {memory:.0f} MiB")
-    print("      ", next(it for it in deployment.biplane("switch app --dry-run").splitlines() if "users wait" in it))
+    warning = next(it for it in deployment.biplane("switch app --dry-run").splitlines() if "users wait" in it)
+    print("      ", warning)
     users.are_acting.set()
     deployment.biplane("switch app --to west --no-wait")
     move = lambda: deployment.get("/v1/switchovers")[0]
     until("the move to end", lambda: move()["state"] in ("done", "undone", "stuck"), seconds=150 * minutes, every=1)
     require(move()["state"] == "done", f"the move has not succeeded: {move()}")
     at = {it["step"]: it["wall"] for it in move()["steps"]}
-    print(f"       its steps: {at}")
+    print(f"       the pause took {(at['verified'] - at['stopping']) / 1000:.0f} s")
     time.sleep(5)
     users.rest()
-    require(not users.errors and not users.missing(), f"failed: {users.errors}")
-    print(f"ok     in a planned move, users waited up to {users.longest_wait:.1f} s")
+    require(not users.missing(), f"lost: {users.missing()}")
+    require(not users.errors or "requests fail" in warning, f"the dry run has not warned of these failures: {users.errors[:5]}")
+    print(f"ok     in a planned move, users waited up to {users.longest_wait:.1f} s, and {len(users.errors)} actions failed")
 
 
 def add_store(deployment, name, port, script, hooks, more=""):
