@@ -215,8 +215,12 @@ impl UserRecords {
     /// are too many.
     pub(crate) fn against_stay(&self, cx: &Context, group: &GroupName) -> Option<Reason> {
         let record = self.groups.get(group)?;
-        let stretch = record.since_move(cx, group, cx.ledger.settled_at(group))?;
-        Some(reasons::users_fail_after_move(&record.describe(cx, stretch).reason()))
+        let moved = cx.ledger.settled_at(group);
+        let what = match record.since_move(cx, group, moved) {
+            Some(stretch) => record.describe(cx, stretch).reason(),
+            None => record.only_clients_fail(cx, group, moved)?,
+        };
+        Some(reasons::users_fail_after_move(&what))
     }
 
     /// Compares what the users of `plane` get with what those of the other plane get, or last got.
@@ -369,6 +373,30 @@ impl GroupRecord {
         let (percent, lasting) =
             (failing_percent(&cx.ledger, group), served::limits::LASTING_AFTER_MOVE);
         self.history.failing(percent, lasting, WallTime(moved.0 + REPORT_LAG_MS), cx.wall_now())
+    }
+
+    /// Describes the failures since a move, if the group has only one or two clients, and they fail more
+    /// than before. They are too few to move a group, but a drill that fails all its users has not passed.
+    fn only_clients_fail(
+        &self,
+        cx: &Context,
+        group: &GroupName,
+        moved: WallTime,
+    ) -> Option<Reason> {
+        let (after, open_end) = (WallTime(moved.0 + REPORT_LAG_MS), WallTime(u64::MAX));
+        let [first, last] = self.history.failures(after, open_end)?;
+        let since = self.history.sum(after, open_end);
+        let before = self.history.sum(WallTime(moved.0.saturating_sub(BEFORE_TRIAL_MS)), moved);
+        let applies = cx.ledger.ruleset() >= ARBITER_SINCE
+            && self.current(cx.now).all(|it| u32::from(it.report.spread) < served::limits::SEVERAL)
+            && last.0 - first.0 >= whole_ms(served::limits::LASTING_AFTER_MOVE)
+            && before.users.requests > 0
+            && !since.has_only_connections();
+        let here = Share { failed: since.of_few_clients, ..since.users };
+        let (parts, percent) = (&Outcomes::default(), failing_percent(&cx.ledger, group));
+        let compared = Compared { here, there: before.users, parts, plane: 0, percent };
+        (applies && worse(compared).is_some())
+            .then(|| reasons::users_only_clients_fail(&here.failed, &here.requests))
     }
 
     pub(super) fn describe(&self, cx: &Context, stretch: Stretch) -> Failing {

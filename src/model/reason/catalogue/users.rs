@@ -76,6 +76,7 @@ catalogue! {
     users_evidence_ended(plane) = "gateways no longer report that users fail on {plane}";
     users_fail(plane, results, gateways) = "users fail on {plane}: {results} (gateways: {gateways})";
     users_fail_after_move(what) = "since the move, {what}";
+    users_only_clients_fail(failed, requests) = "{failed} of {requests} requests fail; they come from the group's only one or two clients";
     users_fail_at_limit(group, plane, since, what) =
         "users of {group} fail on {plane} since {since:time}: {what}. Find the pages that keep {plane} busy, add servers, or raise \
             `in_flight` in gateway.toml";
