@@ -121,7 +121,8 @@ impl Directory {
                 .then(|| ReadError::of(file, what, "move it up beside them"));
         }
         if is_empty {
-            return Some(ReadError::of(file, "is empty", "write its tables into it, or delete it"));
+            let error = ReadError::of(file, "is empty", "write its tables into it, or delete it");
+            return (this.count(Contents::Head) == 1).then_some(error);
         }
         if this.part_named(file).is_none() {
             let what = "is skipped, because its name begins with a dot or does not end in `.toml`";

@@ -60,7 +60,7 @@ fn tables(cluster: &Cluster) -> impl Iterator<Item = Reach<'_>> {
     freezes.chain(receivers).chain(devices).chain(rules).chain(routes)
 }
 
-/// Returns a warning for each table outside the head that reaches further than its file's teams.
+/// Returns a warning for each table outside the head that reaches further than its file's team.
 pub(crate) fn warnings(cluster: &Cluster, places: &Places<'_>) -> Vec<String> {
     let Some(head) = places.written(&["cluster"]).first().map(|it| it.file) else {
         return Vec::new();
@@ -84,6 +84,12 @@ pub(crate) fn warnings(cluster: &Cluster, places: &Places<'_>) -> Vec<String> {
             teams_of.entry(place.file).or_default().insert(team);
         }
     }
+    for (file, teams) in teams_of.iter().filter(|(_, teams)| teams.len() > 1) {
+        let teams = Vec::from_iter(teams.iter().map(|it| it.as_str())).join(" and ");
+        warnings.push(format!(
+            "{file}: it has groups of the teams {teams}: give each team its own file"
+        ));
+    }
     for Reach { keys, groups, verb } in tables(cluster) {
         let Some(place) = outside_head(&keys).into_iter().next() else { continue };
         let table = keys.join(".");
@@ -93,13 +99,20 @@ pub(crate) fn warnings(cluster: &Cluster, places: &Places<'_>) -> Vec<String> {
             ));
             continue;
         };
-        let foreign = teams_of.get(place.file).and_then(|own| {
-            groups
-                .iter()
-                .find_map(|it| Some((it, cluster.team_of(it).filter(|it| !own.contains(it))?)))
+        // A file without groups counts as that of the first team that it names.
+        let own = teams_of.get(place.file).and_then(|it| it.first().copied());
+        let Some(own) = own.or_else(|| groups.iter().find_map(|it| cluster.team_of(it))) else {
+            continue;
+        };
+        let is_in_file = |group: &GroupName| {
+            places.written(&["groups", group.as_str()]).iter().any(|it| it.file == place.file)
+        };
+        let foreign = groups.iter().find_map(|group| match cluster.team_of(group) {
+            Some(team) => (team != own).then(|| format!("`{group}` of team {team}")),
+            None => (!is_in_file(group)).then(|| format!("`{group}`, which has no team")),
         });
-        warnings.extend(foreign.map(|(group, team)| {
-            format!("{place}: `{table}` {verb} group `{group}` of team {team}: leave that out, or move it to {head}")
+        warnings.extend(foreign.map(|group| {
+            format!("{place}: `{table}` {verb} group {group}: leave that out, or move it to {head}")
         }));
     }
     warnings

@@ -5,7 +5,7 @@ use std::collections::BTreeSet;
 use std::sync::Arc;
 
 use biplane_kernel::controller::View;
-use biplane_kernel::ledger::Alarms;
+use biplane_kernel::ledger::{Alarms, Readers};
 use biplane_model::{EventId, NotifyName};
 
 use super::{Book, Finding, Oracle};
@@ -40,6 +40,8 @@ impl Oracle for Delivered {
         self.shown = view.applied;
         self.last = Some(Arc::clone(kept));
         let new = kept.notices.iter().rev().take_while(|notice| notice.id > self.newest);
+        // The simulated receivers are programs, which get each alarm and no update of an incident.
+        let new = new.filter(|notice| notice.only_for != Some(Readers::People));
         let new: Vec<EventId> = new.map(|notice| notice.id).collect();
         self.newest = new.first().copied().unwrap_or(self.newest);
         self.waiting.extend(new);

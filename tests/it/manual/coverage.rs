@@ -35,6 +35,11 @@ const LISTED: &[(&str, &str, &str)] = &[
     ("files", "mkdir -p", STORES),
     ("files", "btrfs subvolume", STORES),
     ("docs/concepts", "controllers a, b, c", NOTATION),
+    (
+        "docs/SECURITY",
+        "InaccessiblePaths=",
+        "tests/campaigns/production/sandbox.py tests the same setting",
+    ),
     ("drivers", "biplane driver --check", "run by tests/it/drivers"),
     ("drivers", "systemctl enable", "run by tests/it/cluster/systemd.rs"),
     ("drivers-dns", "update-policy", DRIVERS),

@@ -60,8 +60,11 @@ impl DrillStore {
     /// Returns the next time at which a drill needs attention, even if nothing else happens.
     pub(crate) fn next_timer(&self, now: LedgerTime) -> Option<LedgerTime> {
         let live = self.drills.running().filter_map(|drill| drill.until);
-        // An overdue drill is waiting for a thaw, so poll it.
-        live.map(|until| if until > now { until } else { now + drill::limits::HOME_PAUSE }).min()
+        // An overdue drill is waiting for a thaw, so poll it. The times count from its deadline, so that a
+        // ledger which is read from a snapshot finds the same one.
+        let pause = biplane_model::whole_ms(drill::limits::HOME_PAUSE);
+        let next_poll = |until: LedgerTime| LedgerTime(now.0 + pause - (now.0 - until.0) % pause);
+        live.map(|until| if until > now { until } else { next_poll(until) }).min()
     }
 }
 

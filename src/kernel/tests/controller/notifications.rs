@@ -1,6 +1,6 @@
 //! Tests of alarm delivery, with receivers that accept, refuse or delay messages.
 
-use biplane_kernel::ledger::{AlarmKind, Format, Notify, NotifyKind};
+use biplane_kernel::ledger::{ARBITER_SINCE, AlarmKind, Format, Notify, NotifyKind, RULESET};
 use biplane_model::NotifyName;
 
 use super::*;
@@ -10,10 +10,11 @@ type ReceiverResponse = Result<ReceiptOutcome, String>;
 /// Returns a cluster that notifies the receiver `pager`, whose responses `answer` computes. `alive`
 /// is the heartbeat interval in seconds, or 0 for none.
 fn with_receiver(format: Option<Format>, alive: u64, answer: fn(&str) -> ReceiverResponse) -> Trio {
-    with_webhook("http://192.0.2.1/", format, alive, answer)
+    with_webhook(RULESET, "http://192.0.2.1/", format, alive, answer)
 }
 
 fn with_webhook(
+    ruleset: u32,
     url: &str,
     format: Option<Format>,
     alive: u64,
@@ -38,7 +39,7 @@ fn with_webhook(
             audience: Default::default(),
         },
     );
-    let mut trio = Trio::of(cluster);
+    let mut trio = Trio::of_version(cluster, ruleset);
     trio.pager.receiver = answer;
     trio.run_until("both planes up", |t| {
         t.configured() && t.view(1).status(t.now).groups.iter().all(|g| g.decision == "stay")
@@ -216,7 +217,7 @@ fn open_alarms_are_repeated_to_alertmanager_until_cleared() {
 
 #[test]
 fn notices_beyond_batch_limit_follow_in_next_message() {
-    let mut trio = with_receiver(Some(Format::Slack), 0, |_| Ok(ReceiptOutcome::Told));
+    let mut trio = with_chat_of_single_alarms(Format::Slack, |_| Ok(ReceiptOutcome::Told));
     let epoch = trio.view(1).routes[&group("shop")].epoch;
     let most = limits::NOTICES_TOGETHER;
     for number in 0..=most {
@@ -231,7 +232,7 @@ fn notices_beyond_batch_limit_follow_in_next_message() {
 
 #[test]
 fn refused_batch_is_resent_one_notice_at_a_time() {
-    let mut trio = with_receiver(Some(Format::Slack), 0, |body| {
+    let mut trio = with_chat_of_single_alarms(Format::Slack, |body| {
         if body.contains("edge-3 ") {
             return Ok(ReceiptOutcome::Refused("status 400: bad".to_owned()));
         }
@@ -244,6 +245,21 @@ fn refused_batch_is_resent_one_notice_at_a_time() {
     trio.run(limits::GATEWAY_LOST + Duration::from_secs(10));
     assert_eq!(taken(&trio, r#""kind":"gateway-lost""#), 9);
     assert!(alarm(&trio, AlarmKind::Notify).is_some_and(|text| text.contains("edge-3")));
+}
+
+/// Later rulesets make one incident of many lost gateways, which then no longer fill a chat's queue.
+const WITHOUT_INCIDENTS: u32 = ARBITER_SINCE - 1;
+
+fn with_chat_of_single_alarms(format: Format, answer: fn(&str) -> ReceiverResponse) -> Trio {
+    with_webhook(WITHOUT_INCIDENTS, "http://192.0.2.1/", Some(format), 0, answer)
+}
+
+#[test]
+fn chat_gets_one_message_for_many_gateways_that_are_lost_together() {
+    let mut trio = with_receiver(Some(Format::Slack), 0, |_| Ok(ReceiptOutcome::Told));
+    lose_gateways(&mut trio, 10);
+    trio.run(limits::GATEWAY_LOST + Duration::from_secs(10));
+    assert_eq!(taken(&trio, r#""kind":"gateway-lost""#), 1);
 }
 
 /// Raises the alarm `gateway-lost` for `count` gateways.
@@ -270,7 +286,9 @@ fn alarm_storm_stays_within_the_rate_limit_of_each_chat() {
     for (format, alarms, seconds, allowed) in
         [(Format::Wecom, STORM, 60, 20), (Format::Feishu, STORM, 1, 5), (card, 26, 300, 25)]
     {
-        let mut trio = with_webhook(workflow, Some(format), 0, |_| Ok(ReceiptOutcome::Told));
+        let mut trio = with_webhook(WITHOUT_INCIDENTS, workflow, Some(format), 0, |_| {
+            Ok(ReceiptOutcome::Told)
+        });
         lose_gateways(&mut trio, alarms);
         let mut sent = vec![0];
         for _ in 0..600 {
@@ -288,7 +306,7 @@ fn long_rate_limit_of_a_chat_skips_no_notice() {
     let busy = |_: &str| Ok(ReceiptOutcome::Busy { why: "410100".to_owned(), after_ms: Some(1) });
     // The oldest notice is set aside at every second attempt, so try both.
     for lasts in [60, 66] {
-        let mut trio = with_receiver(Some(Format::Dingtalk), 0, busy);
+        let mut trio = with_chat_of_single_alarms(Format::Dingtalk, busy);
         lose_gateways(&mut trio, 3);
         trio.run(limits::GATEWAY_LOST + Duration::from_secs(lasts));
         assert!(alarm(&trio, AlarmKind::Notify).is_some());

@@ -65,12 +65,12 @@ fn cure_removes_a_single_hold_and_switches_past_several() {
     let mut book = book();
     let cure =
         |book: &TestLedger| book.ledger.cure(&group("shop")).map(|it| it.arguments().join(" "));
-    let freeze = book.freeze(true);
     let exclusion = book.drain("west", true);
     book.log(vec![exclusion]);
     assert_eq!(cure(&book), None, "the group is healthy");
     book.all_report("web=du imap=uu");
     assert_eq!(cure(&book).unwrap(), "biplane include west");
+    let freeze = book.freeze(true);
     book.log(vec![freeze]);
     assert_eq!(cure(&book).unwrap(), "biplane switch shop --to west --forced");
     book.all_report("web=dd imap=uu");

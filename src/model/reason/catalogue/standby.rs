@@ -20,9 +20,9 @@ catalogue! {
          these servers to `may_cross` if they are elsewhere";
     cut_needs_controllers(name) = "a cut needs all controllers, and {name} is unreachable";
     cut_unconfirmed(plane) = "not all agents of {plane} have confirmed the cut in time: see their logs";
+    cut_users_failed(group, plane, what) = "users of {group} began to fail on {plane}: {what}";
     cut_without_agent(plane) = "no agent on {plane} has the table `isolation` in its agent.toml";
     cut_without_networks(plane) = "the cluster file shows no address that belongs only to {plane}: give the plane `networks`";
-    cut_users_failed(group, plane, what) = "users of {group} began to fail on {plane}: {what}";
     drill_found(what, id, when) = "{what} ({id}, {when})";
     evacuation_returned(id, group, plane) = "{id}: {group} is back on {plane}";
     evacuation_returns(id) = "the way back of {id}";
@@ -57,7 +57,10 @@ catalogue! {
     site_drill_users_fail(group) = "users of {group} fail";
     standby_page_broken(page, group, plane, status) = "{page} of {group} fails on {plane}[ with status {status}], also without the cut";
     untested_asleep(groups) = "the groups that were asleep: {groups}";
-    untested_by_copies() = "writes, the load, pages that are not listed, and needs that show only at a restart or after a cache has expired";
+    untested_by_copies() =
+        "writes, the load, pages that are not listed, and needs that pass the cut: of a cache, of a restart, through \
+         a third site or a public address, on connections that the other plane opens, or of root on the cluster \
+         file's services";
     untested_family(family) = "that the cut holds for {family}, because not every agent got a reply to its test";
     untested_groups(groups, more) = "any page of {groups}[ and {more} more]";
     untested_hook() = "that the hook has really cut anything";

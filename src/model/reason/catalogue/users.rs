@@ -76,7 +76,6 @@ catalogue! {
     users_evidence_ended(plane) = "gateways no longer report that users fail on {plane}";
     users_fail(plane, results, gateways) = "users fail on {plane}: {results} (gateways: {gateways})";
     users_fail_after_move(what) = "since the move, {what}";
-    users_only_clients_fail(failed, requests) = "{failed} of {requests} requests fail; they come from the group's only one or two clients";
     users_fail_at_limit(group, plane, since, what) =
         "users of {group} fail on {plane} since {since:time}: {what}. Find the pages that keep {plane} busy, add servers, or raise \
             `in_flight` in gateway.toml";
@@ -95,6 +94,7 @@ catalogue! {
     users_failures_began(plane, what) = "users fail on {plane}: {what}";
     users_failures_ended(impact) = "users are served again: {impact}";
     users_one_credential(name) = "these gateways share the credential `{name}`, so they count as one witness";
+    users_only_clients_fail(failed, requests) = "{failed} of {requests} requests fail; they come from the group's only one or two clients";
     users_retried(passed, all, plane, other) = "{passed} of {all} requests that failed on {plane} passed on {other}";
     users_sampled(failed, all, plane, other_failed, other_all, other) =
         "in a random sample, {failed} of {all} failed on {plane} and {other_failed} of {other_all} on {other}";
