@@ -1,7 +1,7 @@
 //! Finds what a team's file does beyond its team. Earlier releases accepted all of it, so these are
 //! warnings.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeMap;
 
 use biplane_kernel::ledger::Cluster;
 use biplane_model::{GroupName, TeamName};
@@ -76,19 +76,18 @@ pub(crate) fn warnings(cluster: &Cluster, places: &Places<'_>) -> Vec<String> {
             format!("{place}: `{table}` is a setting of the whole cluster: move it to {head}")
         }));
     }
-    let mut teams_of: BTreeMap<&str, BTreeSet<&TeamName>> = BTreeMap::new();
+    let mut team_of_file: BTreeMap<&str, &TeamName> = BTreeMap::new();
     for (name, team) in
         cluster.groups.iter().filter_map(|(name, it)| Some((name, it.team.as_ref()?)))
     {
         for place in outside_head(&["groups", name.as_str()]) {
-            teams_of.entry(place.file).or_default().insert(team);
+            let own = *team_of_file.entry(place.file).or_insert(team);
+            if own != team {
+                warnings.push(format!(
+                    "{place}: the file has groups of the teams {team} and {own}: give each team its own file"
+                ));
+            }
         }
-    }
-    for (file, teams) in teams_of.iter().filter(|(_, teams)| teams.len() > 1) {
-        let teams = Vec::from_iter(teams.iter().map(|it| it.as_str())).join(" and ");
-        warnings.push(format!(
-            "{file}: it has groups of the teams {teams}: give each team its own file"
-        ));
     }
     for Reach { keys, groups, verb } in tables(cluster) {
         let Some(place) = outside_head(&keys).into_iter().next() else { continue };
@@ -100,7 +99,7 @@ pub(crate) fn warnings(cluster: &Cluster, places: &Places<'_>) -> Vec<String> {
             continue;
         };
         // A file without groups counts as that of the first team that it names.
-        let own = teams_of.get(place.file).and_then(|it| it.first().copied());
+        let own = team_of_file.get(place.file).copied();
         let Some(own) = own.or_else(|| groups.iter().find_map(|it| cluster.team_of(it))) else {
             continue;
         };

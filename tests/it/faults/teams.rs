@@ -171,7 +171,7 @@ fn token_of_a_team_covers_new_groups_and_nothing_of_others() {
     docs.says("freeze wiki", 1, "group `search` follows `wiki`");
     docs.says("drill start wiki", 1, "group `search` follows `wiki`");
     docs.says("switch help --override home", 1, "the rule `home` also covers group `shop`");
-    docs.says("drill start help --kind controllers", 1, "the leader of the whole cluster");
+    docs.says("drill start help --kind controllers", 1, "affects all groups");
     docs.says("notify test money", 1, "also serves group `bill`");
     run(&world, &["switch", "help", "--override", "home", "--with-approval"]);
     docs.says("approve help", 1, "the rule `home` also covers group `shop`");

@@ -375,7 +375,7 @@ fn there_is_a_golden_file_for_each_command() {
     story_4(&mut each);
     later_stories(&mut each);
     let reported: BTreeSet<&str> = all.iter().map(|(_, command)| name(command)).collect();
-    assert_eq!(reported.len(), 68);
+    assert_eq!(reported.len(), 69);
     for (file, command) in all {
         assert!(file.starts_with(name(&command)), "{file}");
     }

@@ -22,7 +22,7 @@ fn agent_setup_mistakes_are_reported_with_remedies() {
     // the service from running twice.
     status_says(
         &world,
-        "no agent is registered there; if its service must not run twice, start `biplane agent`",
+        "no agent is registered there; if its service must not run twice, start the agent's unit",
     );
 
     // Use a token that this cluster does not know.
