@@ -60,7 +60,7 @@ fn next_step_names_the_command_an_operator_can_run() {
     assert_eq!(next(with(down(), "decision", "ask"), &[]), by_hand, "the request was denied");
     assert_eq!(next(with(down(), "mode", "observe"), &[]), by_hand);
     assert!(next(with(down(), "frozen", ""), &[]).starts_with("`biplane thaw shop`"));
-    assert!(next(down(), &[]).starts_with("wait until this reason no longer applies"));
+    assert!(next(down(), &[]).contains("`biplane explain shop`"));
     assert!(next(row("shop", "down", "degraded"), &[]).contains("repair one of the planes"));
 }
 

@@ -135,7 +135,7 @@ fn node_unit_is_sandboxed_and_restarts_after_hang() {
     let user = machine.run_script("id -u biplane").unwrap();
     assert!(has(&format!("Uid: {user} {user} {user} {user}")), "{status}");
     assert!(has("NoNewPrivs: 1") && has("Seccomp: 2"), "{status}");
-    assert!(has("CapBnd: 0000000000000400"), "only ports below 1024: {status}");
+    assert!(has("CapBnd: 0000000010000400"), "only ports below 1024, and CAP_LEASE: {status}");
     // In the process's mount namespace, not even root can write outside the data directory.
     let may_write =
         |dir: &str| machine.run_script(&format!("nsenter -t {main} -m test -w {dir}")).is_ok();

@@ -217,6 +217,11 @@ fn file_that_reaches_beyond_its_team_is_valid_but_fails_a_strict_check() {
     }
     teams.write("shop.toml", team("shop") + "team = \"web\"\n" + freeze + "groups = [\"shop\"]\n");
     teams.run("config check teams/shop.toml --strict", 0, &[]);
+    teams.write("more.toml", freeze.replace("launch", "both") + "groups = [\"pay\", \"shop\"]\n");
+    teams.run("config check teams/more.toml --strict", 1, &["`freezes.both`"]);
+    teams
+        .write("more.toml", team("blog") + "team = \"web\"\n" + &team("cart") + "team = \"pay\"\n");
+    teams.run("config check teams/more.toml --strict", 1, &["teams/more.toml:"]);
 }
 
 #[test]
