@@ -154,11 +154,11 @@ fn first_screen_of_status_explains_each_incident_and_all_commands_agree() {
     let on_both = "Users of 2 groups are sent to east, and those of 48 to west.";
     world.gateway_process().signal(Signal::STOP);
     let silent = "WARNING: Gateway gateway-1 has stopped reporting";
-    incident(&world, silent, on_both, "check that `biplane gateway` runs");
+    incident(&world, silent, on_both, "`systemctl status biplane-gateway`");
     world.gateway_process().signal(Signal::CONT);
     world.kill_node(0);
     let start = "`biplane controller` runs";
-    incident(&world, "WARNING: Controller a is unreachable", on_both, start);
+    incident(&world, "WARNING: Controller a is unreachable", on_both, "status biplane-node`");
     drop(east);
     world.kill_plane(EAST);
     let lost = "CRITICAL: Site east is unreachable cart is down on east";

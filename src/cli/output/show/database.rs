@@ -231,7 +231,7 @@ pub(crate) mod tests {
     }
 
     #[test]
-    fn loss_gives_bound_and_exact_count_but_not_the_lag() {
+    fn loss_gives_the_exact_count_or_else_the_bound_but_not_the_lag() {
         let output = |data| loss(&serde_json::from_value(data).unwrap());
         assert_eq!(output(json!({ "bound": "none" })), "no acknowledged write");
         assert_eq!(output(json!({})), "an amount without a known bound");
@@ -239,8 +239,7 @@ pub(crate) mod tests {
             output(
                 json!({ "bound": { "at_most_ms": 10_000 }, "estimate_ms": 500, "transactions": 7, "saved": "/f" })
             ),
-            "at most the writes of the last 10s; exactly 7 transactions that only the old \
-             primary had, saved on its host in /f"
+            "exactly 7 transactions that only the old primary had, saved on its host in /f"
         );
     }
 }

@@ -8,13 +8,13 @@ use crate::output::render::millis;
 /// (`apart`), for example with a failed disk.
 const MISSING: [&str; 2] = ["lost", "apart"];
 
-/// Returns a line about the exclusive groups, which stop without a quorum although gateways and DNS
+/// Returns a line about the exclusive groups that stop without a quorum, although gateways and DNS
 /// continue.
 fn stopping(status: &Status) -> Option<String> {
     let leased = status
         .groups
         .iter()
-        .filter(|group| group.lease.as_ref().is_some_and(|it| it.on_loss != "keep"));
+        .filter(|group| group.lease.as_ref().is_some_and(|it| it.on_loss == "stop"));
     let leased: Vec<&str> = leased.map(|group| group.name.as_str()).take(5).collect();
     let sentence =
         "              exclusive groups stop when their leases end, if they have not stopped yet";
