@@ -238,6 +238,8 @@ labelled! {
         CopyFile = "copy-file",
         /// Restores the first gateway from a copy that has a later epoch than the controllers.
         RestoreGateway = "restore-gateway",
+        /// Announces five seconds of work at the site without a plane.
+        AnnounceWork = "announce-work",
     }
 }
 

@@ -45,7 +45,9 @@ export function lossFigure({ data }) {
   const counts = data.stores ? Object.values(data.stores).map(it => it.lost) : [data.transactions];
   // Once the old plane has returned, its count replaces the bound.
   if (counts.every(it => it === 0)) return { label, value: "none", note: "as counted on the old plane" };
-  if (!data.stores && data.transactions) return { label, value: count(data.transactions, "transaction"), note: "as counted on the old primary", tone: "warn" };
+  if (!data.stores && data.transactions) {
+    return { label, value: count(data.transactions, "transaction"), note: "as counted on the old primary", tone: "warn" };
+  }
   if (!data.bound) return { label, value: "unknown", note: "it has no known bound", tone: "warn" };
   if (data.bound === "none") return { label, value: "none", note: "of the acknowledged writes" };
   return { label, value: `up to ${span(data.bound.at_most_ms)}`, note: "of the last writes", tone: "warn" };

@@ -29,7 +29,8 @@ function sentences(drill) {
     groups && `Groups: ${groups.join(", ")}`, extent && `Cut off: ${extent.networks.join(", ")}`,
     pages.length > 0 && `Pages tested: ${pages.slice(0, PAGES_SHOWN).join(", ")}${more}`, gaps && `Not tested: ${gaps.join("; ")}`,
   ];
-  return [...(findings.length > 0 ? findings.slice(0, 10).map(it => it.text) : [why]), ...(ended && verdict !== "refused" ? scope : [])].filter(Boolean);
+  const found = findings.length > 0 ? findings.slice(0, 10).map(it => it.text) : [why];
+  return [...found, ...(ended && verdict !== "refused" ? scope : [])].filter(Boolean);
 }
 
 function result(drill) {

@@ -52,6 +52,11 @@ impl World {
             Chore::RemoveGateway => {
                 Action::RemoveGateway { name: self.gateways().first()?.name().clone(), reason }
             }
+            Chore::AnnounceWork => Action::Work {
+                site: biplane_model::SiteName::new("third").ok()?,
+                for_ms: Some(5_000),
+                reason: "a new kernel".to_owned(),
+            },
             Chore::Maintain => Action::Order {
                 group: group(GROUP),
                 wish: OrderWish::Maintain { plane: None, for_ms: 5_000 },
