@@ -25,7 +25,7 @@ HOST = """ip netns add box; ip link add bridge type veth peer name eth0 netns bo
 ip address add 172.17.0.1/24 dev bridge; ip link set bridge up
 ip -n box address add 172.17.0.2/24 dev eth0; ip -n box link set eth0 up; ip -n box route add default via 172.17.0.1
 unshare --mount sh -c 'mount -t proc none /mnt && echo 1 > /mnt/sys/net/ipv4/ip_forward'
-nft 'add table ip box; add chain ip box out { type nat hook postrouting priority srcnat; }; add rule ip box out ip saddr 172.17.0.2 masquerade to :61000-62000
+nft 'add table ip box; add chain ip box out { type nat hook postrouting priority srcnat; }; add rule ip box out ip saddr 172.17.0.2 meta l4proto tcp masquerade to :61000-62000
     add chain ip box in { type nat hook prerouting priority dstnat; }; add rule ip box in iifname eth0 tcp dport 9400 dnat to 172.17.0.2
     add chain ip box route { type route hook output priority mangle; }; add rule ip box route meta mark set ct mark'
 ip rule add not fwmark 0/0xffffffff unreachable
@@ -87,7 +87,7 @@ def beside_firewalls(deployment):
         deployment.biplane("drill isolate --stay 10m --no-wait")
         expect_cut(deployment, f"beside {name}")
         if name != "notrack":
-            ask = f"ip netns exec box curl -sm 1 http://{ADDRESS[OTHER[standby]]}:5999/; echo $?"
+            ask = f"ip netns exec box curl -sm 1 http://{ADDRESS[OTHER[standby]]}:5999/ || echo $?"
             require(deployment.on(standby, ask, code=None).strip() == "28", f"beside {name}, a container gets replies")
         deployment.biplane("drill abort")
         require("interrupted" in deployment.biplane("ready app", code=1), "`ready` must name the drill that was aborted")
