@@ -82,9 +82,8 @@ def beside_firewalls(deployment):
     standby = OTHER[deployment.planes()["app"]]
     for name, (set_up, undo) in SETTINGS.items():
         deployment.on(standby, set_up)
-        deployment.settle()
         expect_no_cut(deployment, f"beside {name}")
-        deployment.biplane("drill isolate --stay 10m --no-wait")
+        until("the drill to start", lambda: deployment.biplane("drill isolate --stay 10m --no-wait"))
         expect_cut(deployment, f"beside {name}")
         if name != "notrack":
             ask = f"ip netns exec box curl -sm 1 http://{ADDRESS[OTHER[standby]]}:5999/ || echo $?"
