@@ -10,7 +10,7 @@ SETTINGS = {
     "NAT": ("", ""),
     "notrack": (
         "nft 'add table ip bare; add chain ip bare in { type filter hook prerouting priority raw; }; add chain ip bare out { type filter hook output priority raw; }; "
-        "add rule ip bare in fib daddr type local tcp dport < 61000 iifname eth0 notrack; add rule ip bare out notrack'",
+        "add rule ip bare in fib daddr type local tcp dport < 61000 tcp dport != 9400 iifname eth0 notrack; add rule ip bare out notrack'",
         "nft delete table ip bare",
     ),
     "ufw": (f"for port in {' '.join(PORTS)}; do ufw allow $port; done; ufw default allow routed; ufw --force enable", "ufw disable"),
