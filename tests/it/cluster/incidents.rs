@@ -162,7 +162,7 @@ fn first_screen_of_status_explains_each_incident_and_all_commands_agree() {
     drop(east);
     world.kill_plane(EAST);
     let lost = "CRITICAL: Site east is unreachable cart is down on east";
-    incident(&world, lost, "1 of 50 groups may be without service.", "`biplane switch cart`");
+    incident(&world, lost, "1 of 50 groups may be without service.", "`biplane switch cart --to");
     world.kill_node(1);
     first_screen_says(&world, "NO QUORUM", "What users get is unknown.", start);
 }

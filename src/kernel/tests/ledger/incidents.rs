@@ -61,7 +61,7 @@ fn unrelated_group_and_an_outage_during_an_old_incident_page_anew() {
 }
 
 #[test]
-fn cure_removes_a_single_hold_and_switches_past_several() {
+fn cure_ends_an_exclusion_only_while_that_would_help() {
     let mut book = book();
     let cure =
         |book: &TestLedger| book.ledger.cure(&group("shop")).map(|it| it.arguments().join(" "));
@@ -72,7 +72,11 @@ fn cure_removes_a_single_hold_and_switches_past_several() {
     assert_eq!(cure(&book).unwrap(), "biplane include west");
     let freeze = book.freeze(true);
     book.log(vec![freeze]);
-    assert_eq!(cure(&book).unwrap(), "biplane switch shop --to west --forced");
+    assert_eq!(
+        cure(&book).unwrap(),
+        "biplane include west",
+        "not even a forced switch may go there"
+    );
     book.all_report("web=dd imap=uu");
     assert_eq!(cure(&book), None, "the other plane is down too");
 }
