@@ -230,16 +230,20 @@ impl PageCopies {
     /// A page works after this many copies in a row were served.
     pub const ENOUGH: u32 = 3;
 
+    /// Adds the counts of another gateway.
+    pub fn add(&mut self, other: &Self) {
+        self.served = self.served.saturating_add(other.served);
+        self.failed = self.failed.saturating_add(other.failed);
+        self.in_a_row = self.in_a_row.saturating_add(other.in_a_row);
+        self.status = self.status.or(other.status);
+        self.slow_ms = self.slow_ms.or(other.slow_ms);
+    }
+
     /// Joins the counts of several gateways, or of several pages with one name. The copies of one that
     /// works must not hide those of one that does not.
     pub fn together(parts: &[Self]) -> Self {
-        let sum = parts.iter().fold(Self::default(), |sum, it| Self {
-            served: sum.served.saturating_add(it.served),
-            failed: sum.failed.saturating_add(it.failed),
-            in_a_row: sum.in_a_row.saturating_add(it.in_a_row),
-            status: sum.status.or(it.status),
-            slow_ms: sum.slow_ms.or(it.slow_ms),
-        });
+        let mut sum = Self::default();
+        parts.iter().for_each(|part| sum.add(part));
         let fails = |it: &Self| it.result(CutScope::All).fails();
         let troubled = parts.iter().filter(|it| fails(it) || (it.failed > 0 && it.in_a_row == 0));
         let worst = troubled.max_by_key(|it| (fails(it), it.failed));
