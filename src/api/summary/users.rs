@@ -91,7 +91,7 @@ pub(super) fn describe(facts: &Facts<'_>) -> String {
     sentences.join(" ")
 }
 
-/// Says what has just moved. Whoever was woken by a failover finds all green by the time that they look.
+/// Says what has just moved. An operator who was woken by a failover finds all green by the time that they look.
 fn recent_move(facts: &Facts<'_>) -> Option<String> {
     let now = facts.now?.0;
     let is_shown =

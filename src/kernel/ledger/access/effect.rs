@@ -264,7 +264,7 @@ impl Ledger {
         self.ruleset() >= ARBITER_SINCE
             && match wish {
                 OrderWish::Maintain { .. } => true,
-                // The repair of a standby that could not take over holds nobody.
+                // The repair of a standby that could not take over holds no users.
                 OrderWish::Restart | OrderWish::Rebuild => {
                     standby().is_some_and(|it| self.against_handover(group, it).is_none())
                 }

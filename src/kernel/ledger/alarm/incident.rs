@@ -103,7 +103,7 @@ fn has_same_cause(ledger: &Ledger, open: &Condition, incident: Incident, new: &C
                 one == other || uses(ledger, one, other) || uses(ledger, other, one)
             })
     } else {
-        // Whoever has acknowledged an old incident must still be woken by a new outage.
+        // A new outage must page, even if an operator has acknowledged the old incident.
         let is_at_lost_site = open.kind == AlarmKind::SiteLost
             && ledger.site_behind(new).is_some_and(|site| site.as_str() == open.subject);
         (is_at_lost_site || groups.is_some_and(|(one, other)| one == other))

@@ -129,7 +129,7 @@ fn not_finished(drill: &SiteDrill) -> Finding {
         SiteDrillKind::Isolation => "run `biplane drill isolate PLANE` again",
         SiteDrillKind::Site => "run `biplane drill site PLANE` again",
     };
-    // Whoever started the drill has seen its end, and a scheduled one has its own alarm.
+    // The operator has seen the end of a manual drill, and a scheduled one has its own alarm.
     Finding::no(ReadinessTopic::Standby, text, advice).quiet_if(true)
 }
 
