@@ -53,7 +53,7 @@ impl Receiver {
         let reported =
             |id: &str| received.taken.contains(id) || received.refused.as_deref() == Some(id);
         let alarms = events.as_array().into_iter().flatten();
-        let alarms = alarms.filter(|event| event["kind"] == "alarm");
+        let alarms = alarms.filter(|event| event["kind"] == "alarm" && !is_update(event));
         let mut sites = LostSites::default();
         let missing: Vec<String> = alarms
             .filter(|event| !sites.covers(event["text"].as_str().unwrap_or_default()))
@@ -66,6 +66,12 @@ impl Receiver {
         let refused = received.refused.as_deref().unwrap_or("none");
         Err(format!("the webhook, which refused {refused}, was not told {}", missing.join("; ")))
     }
+}
+
+/// Returns whether an event, such as `a7-0 lasts: …`, updates an incident. Only chats and pagers get
+/// those: the webhook has had the alarm itself.
+fn is_update(event: &Value) -> bool {
+    event["text"].as_str().and_then(|text| text.split(' ').nth(1)) == Some("lasts:")
 }
 
 fn answer(mut stream: TcpStream, received: &Mutex<ReceivedIds>, refuses: u64) {
