@@ -43,8 +43,9 @@ use biplane_kernel::consensus::{PersistBatch, Recovered};
 
 /// Limits of the store.
 pub mod limits {
-    /// Maximum memory for the store's page cache, in bytes. The redb library enforces it.
-    pub const CACHE_BYTES: usize = 16 << 20;
+    /// Maximum memory for the store's page cache, in bytes. The redb library enforces it. A controller
+    /// has its log in memory, and reads the store only when it starts.
+    pub const CACHE_BYTES: usize = 2 << 20;
     /// Maximum size of a store whose owner `config check` verifies, in bytes. It reads the store
     /// into memory.
     pub const CHECKED_STORE_BYTES: u64 = 256 << 20;

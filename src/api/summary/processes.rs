@@ -13,7 +13,8 @@ pub(super) fn findings(facts: &Facts<'_>) -> Vec<Finding> {
         let title = "No quorum: nothing can be switched".to_owned();
         let next =
             "bring a majority of the controllers back; `biplane status` names the missing ones";
-        return vec![Finding::new(Kind::NoQuorum, Severity::Critical, title, next)];
+        let finding = Finding::new(Kind::NoQuorum, Severity::Critical, title, next);
+        return vec![finding.advising("biplane status", None)];
     }
     let sites = facts.alarms.iter().filter(|it| it.kind == AlarmKind::SiteLost);
     let sites = sites.filter_map(|alarm| SiteName::new(&alarm.subject).ok());
@@ -49,6 +50,7 @@ fn returned_site(site: &SiteName) -> Finding {
     Finding {
         subjects: vec![site.to_string()],
         ..Finding::new(Kind::SiteLost, Severity::Warning, title, next)
+            .advising("biplane ready", None)
     }
 }
 
@@ -61,6 +63,7 @@ fn lost_site(site: SiteName) -> Finding {
         subjects: vec![site.to_string()],
         site: Some(site),
         ..Finding::new(Kind::SiteLost, Severity::Critical, title, next)
+            .advising("biplane ready", None)
     }
 }
 

@@ -25,10 +25,10 @@ pub struct WorkArgs {
     /// The site, or the controller on the host. Work on one host counts for its whole site
     #[arg(value_name = "SITE")]
     place: String,
-    /// How long the work may last. Whatever is still away then pages
+    /// How long the work may last. A process that is still away after that raises a page
     #[arg(long = "for", value_name = "TIME", value_parser = span, default_value = "1h")]
     lasts: Duration,
-    /// What you do. `status` shows it
+    /// A description of the work, which `status` shows
     #[arg(long, value_name = "TEXT", default_value = "announced work")]
     reason: String,
     /// Wait until the site is back, and end the work. Groups stay where they are

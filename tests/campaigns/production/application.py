@@ -1,6 +1,7 @@
 """Moves a real application as one, while its users write. Then its site is lost, and returns."""
 
 import collections
+import concurrent.futures
 import itertools
 import json
 import shutil
@@ -155,8 +156,11 @@ def broken_standby(deployment, users):
     standby, broken = OTHER[deployment.planes()["app"]], "/etc/systemd/system/gitea.service.d/broken.conf"
     deployment.on(standby, f"printf '[Service]\\nExecStartPre=/bin/false\\n' > {broken}; systemctl daemon-reload")
     users.are_acting.set()
+    before = deployment.biplane("events").splitlines()
     deployment.biplane("switch app", code=1)
     expect_nothing_amiss(users, "a move that returns")
+    events = "\n".join(it for it in deployment.biplane("events").splitlines() if it not in before)
+    require("path-broken" not in events, f"a move that returns must not page:\n{events}")
     require("keeps crashing" in deployment.biplane("ready app", code=1), "`ready` must name the failed start")
     deployment.on(standby, f"rm {broken}; systemctl daemon-reload; mv /var/lib/gitea /var/lib/lost; mkdir /var/lib/gitea")
     until("the alarm about the directory", lambda: any("not mounted" in it["text"] for it in deployment.get("/v1/alarms")))
@@ -165,6 +169,17 @@ def broken_standby(deployment, users):
     deployment.settle()
     expect_nothing_amiss(users, "a replaced directory")
     print("ok     a move returns from a standby that cannot start, and a replaced directory is filled again")
+
+
+def slow_upload(deployment, users):
+    """The upload lasts 9 s, so it is still running when the prechecks have passed."""
+    comment = json.dumps({"body": "x" * 9_000})
+    with concurrent.futures.ThreadPoolExecutor() as threads:
+        upload = threads.submit(users.api, "repos/ann/work/issues/1/comments", "--limit-rate", "1k", "--json", comment)
+        deployment.biplane("switch app")
+    upload.result()
+    deployment.settle()
+    print("ok     a slow upload ends before the application stops")
 
 
 def deploy(deployment, users):
@@ -188,6 +203,7 @@ def prove(deployment, name, moves, words):
     site_loss(deployment, users)
     if name == "gitea":
         if not is_quick:
+            slow_upload(deployment, users)
             broken_standby(deployment, users)
             deploy(deployment, users)
         journey(deployment)

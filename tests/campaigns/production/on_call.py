@@ -14,6 +14,7 @@ from pyharness.steps import ROOT, Failed, require, until
 
 PORT = 9999
 COMMANDS = 3
+RESTART_AGENT = "systemctl restart biplane-database-agent"
 
 
 class Pager:
@@ -53,10 +54,12 @@ class Pager:
                 relayed.setdefault(event["groupKey"], (at, event["alerts"][0]["annotations"]["summary"]))
         return [[text for at, text in it.values() if at >= since] for it in (direct, relayed)]
 
-    def expect(self, since, counts, what):
+    def judge(self, since, counts, what):
+        """Prints and returns whether both pagers have had one of these numbers of pages."""
         pages = self.pages(since)
-        require(all(len(it) in counts for it in pages), f"{what}: {counts} pages are right, but there were {pages}")
-        return pages[0]
+        is_right = all(len(it) in counts for it in pages)
+        print(f"ok     {what}: {pages[0] or 'no page'}" if is_right else f"FAILED {what}: {counts} pages are right, but there were {pages}")
+        return is_right
 
 
 def robot(deployment, browsers):
@@ -74,6 +77,10 @@ def robot(deployment, browsers):
 
 
 def use_up_budget(deployment, browsers):
+    with FAULTS["postgresql-killed"].strike(deployment, "east"):
+        until("a failover", lambda: deployment.planes()["db"] == "west")
+    deployment.settle()
+    deployment.switch("db", "east")
     deployment.shell("""sed -i 's/switches = 100/switches = 1/' prod/cluster.toml""")
     deployment.biplane("config apply prod/cluster.toml --yes")
     until("the ticket about the budget", lambda: any(it["kind"] == "budget" for it in deployment.get("/v1/alarms")))
@@ -91,7 +98,7 @@ def ordering(*commands, undo):
 
 # Each puts something in the way of a failover, and returns the commands that remove it.
 OBSTACLES = {
-    "freeze": ordering("freeze db app", undo=["thaw db app"]),
+    "freeze": ordering("freeze --all", undo=["thaw --all"]),
     "maintenance": ordering("database maintain db --plane west --for 4h", undo=["database maintain db --end"]),
     "exclusion": ordering("exclude west", undo=["include west"]),
     "budget": use_up_budget,
@@ -109,11 +116,10 @@ def cured(deployment, browsers, pager, name):
         require(typed, f"the {name} was not in the way")
     deployment.shell(undo)
     deployment.settle()
-    [page] = pager.expect(began, [1], name)
-    print(f"ok     a lost site and a {name}: cured by {typed}, after one page: {page}")
+    return pager.judge(began, [1], f"a lost site with the obstacle {name}, cured by {typed}")
 
 
-def routine(deployment, browsers, pager):
+def reboots(deployment, browsers, pager):
     began = time.time()
     for group in GROUPS:
         deployment.end_cooldown(group, "east")
@@ -128,22 +134,42 @@ def routine(deployment, browsers, pager):
             require(browsers.are_served(3), f"users fail while {name} is off")
         deployment.shell(after.replace("work a ", f"work {name} "))
     deployment.settle()
-    pager.expect(began, [0], "drills and reboots")
-    print("ok     drills, and a reboot of each host as the manual says, page nobody")
+    return pager.judge(began, [0], "drills, and a reboot of each host")
+
+
+def upgrade(deployment, browsers, pager):
+    """Restarts the processes in the order of the guide to upgrades."""
+    began = time.time()
+    for commands in "systemctl restart biplane-node", "systemctl kill --kill-whom=main --signal=USR2 biplane-gateway", RESTART_AGENT:
+        for site in SITE_OF.values() if "node" in commands else ("west", "east"):
+            deployment.on(site, commands)
+            time.sleep(10)
+            deployment.settle()
+    require(browsers.are_served(3), "users fail after the upgrade")
+    return pager.judge(began, [0], "an upgrade of each process")
+
+
+def single_fault(deployment, browsers, pager, name):
+    for group in GROUPS:
+        deployment.end_cooldown(group, "east")
+    began, fault = time.time(), FAULTS[name]
+    with fault.strike(deployment, fault.sites[0]):
+        time.sleep(40)
+        is_long_outage = not browsers.are_served(3)
+    deployment.settle()
+    return pager.judge(began, [1] if is_long_outage else [0] if fault.is_routine else [0, 1], name)
+
+
+ROUTINES = {"reboots": reboots, "upgrade": upgrade}
 
 
 def prove(deployment, names):
     pager, browsers = Pager(deployment), Browsers(deployment.dir / "web-ca.crt")
     until("users to be served", lambda: browsers.are_served(3))
-    # The first failover also gives the budget something to count.
-    for name in "site-killed", "postgresql-killed", "gateway-killed":
-        for group in GROUPS:
-            deployment.end_cooldown(group, "east")
-        began = time.time()
-        with FAULTS[name].strike(deployment, "east"):
-            time.sleep(45)
-        deployment.settle()
-        print(f"ok     {name}: {pager.expect(began, [0, 1], name)}")
-    for name in names or [*OBSTACLES, "routine"]:
-        routine(deployment, browsers, pager) if name == "routine" else cured(deployment, browsers, pager, name)
-    return True
+
+    def passes(name):
+        if name in ROUTINES:
+            return ROUTINES[name](deployment, browsers, pager)
+        return (cured if name in OBSTACLES else single_fault)(deployment, browsers, pager, name)
+
+    return all([passes(name) for name in names or [*OBSTACLES, *ROUTINES, *FAULTS]])

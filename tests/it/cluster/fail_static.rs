@@ -52,7 +52,7 @@ fn assert_cli_reports_lost_quorum(world: &World) {
         ": c reaches 1 of 3 controllers, including itself, and 2 are needed\n",
         "no switchover or configuration change is possible",
         "DNS and gateways continue with the routes below",
-        "1. check on their hosts that `biplane controller` runs",
+        "1. run `systemctl start biplane-node` on their hosts",
         "shop   east",
         "nothing was changed",
     ] {

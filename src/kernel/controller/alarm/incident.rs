@@ -70,7 +70,12 @@ impl<'a> IncidentState<'a> {
             users.push(reasons::incident_no_outage());
         }
         let has_request = self.pages.iter().any(|it| it.condition.kind == AlarmKind::Ask);
-        let next = match failing.iter().find_map(|it| ledger.cure(it)) {
+        // The outage of a database explains that of its callers, so its cure comes first.
+        let needs_others = |group: &&GroupName| {
+            sender.config.groups.get(*group).is_some_and(|it| it.needed().next().is_some())
+        };
+        let (callers, needed): (Vec<_>, Vec<_>) = failing.into_iter().partition(needs_others);
+        let next = match needed.into_iter().chain(callers).find_map(|it| ledger.cure(it)) {
             Some(cure) => cure.arguments().join(" "),
             None if has_request => "biplane pending".to_owned(),
             None => "biplane status".to_owned(),

@@ -58,9 +58,10 @@ impl PathAlarms {
                     .insert(group.clone(), reasons::group_not_ready(group, &standby, &why));
             }
             // A running or stuck switchover is reported separately, as is an exclusive group that
-            // no agent runs.
+            // no agent runs. An undone move holds its users until the application has started again.
             let settled = ledger.last_switchover(group).is_none_or(|it| {
-                it.state.is_waiting() || (it.state.ended() && it.stuck_in.is_none())
+                let is_over = it.stuck_in.is_none() && it.handover.held_users.is_none();
+                it.state.is_waiting() || (it.state.ended() && is_over)
             });
             let runs = ledger
                 .tenure(group)

@@ -9,7 +9,7 @@ use super::drive::Driver;
 use crate::controller::{CarrierKind, limits};
 use crate::lease::ProcessState;
 use crate::ledger::{ARBITER_SINCE, Command};
-use crate::switchover::{Event, HoldStage, Switchover};
+use crate::switchover::{Event, HeldUsers, HoldStage, Switchover};
 
 impl Driver<'_> {
     /// Takes the hold through its stages. Returns whether the source must not be fenced yet.
@@ -25,12 +25,17 @@ impl Driver<'_> {
         {
             return self.waits_for_stop(switchover, held.index);
         }
-        if let Some(stage) = stage {
+        if let Some(HeldUsers { stage, is_long, .. }) = switchover.handover.held_users {
             let holds = ledger.holds_for_moves();
             let is_busy =
                 |group| self.drained(group).any(|it| it != holds.get(group).map(|hold| hold.id));
             let is_busy = ledger.held_at(group, stage).into_iter().any(is_busy);
-            let due = self.prechecks.hold_began(self.cx, *id, stage) + limits::REQUESTS_FINISH;
+            let within = if is_long {
+                limits::REQUESTS_FINISH_BEFORE_RESTART
+            } else {
+                limits::REQUESTS_FINISH
+            };
+            let due = self.prechecks.hold_began(self.cx, *id, stage) + within;
             if is_busy && self.cx.now < due {
                 self.fencing.wait_until(*id, due);
                 return true;

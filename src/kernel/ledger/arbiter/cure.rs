@@ -79,7 +79,10 @@ impl Ledger {
         };
         let release = match &holds[..] {
             [Hold::Frozen(_)] => Some(Cure::Thaw(group.clone())),
-            [Hold::TargetDrained(_)] => Some(Cure::Include(to.clone())),
+            // A forced switch would pass the exclusion, although the host may be switched off next.
+            holds if holds.iter().any(|it| matches!(it, Hold::TargetDrained(_))) => {
+                Some(Cure::Include(to.clone()))
+            }
             [Hold::Budget { .. }] => alarm(AlarmKind::Budget),
             [Hold::TargetUnstable] => alarm(AlarmKind::Unstable),
             _ => None,

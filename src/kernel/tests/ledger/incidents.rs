@@ -72,13 +72,19 @@ fn cure_ends_an_exclusion_only_while_that_would_help() {
     assert_eq!(cure(&book).unwrap(), "biplane include west");
     let freeze = book.freeze(true);
     book.log(vec![freeze]);
-    assert_eq!(
-        cure(&book).unwrap(),
-        "biplane include west",
-        "not even a forced switch may go there"
-    );
+    assert_eq!(cure(&book).unwrap(), "biplane include west", "the exclusion comes first");
     book.all_report("web=dd imap=uu");
     assert_eq!(cure(&book), None, "the other plane is down too");
+}
+
+#[test]
+fn cure_of_an_observed_group_is_the_most_careful_switch() {
+    let (mut book, mut observed) = (book(), asking());
+    observed.groups.values_mut().for_each(|it| it.policy.mode = Mode::Observe);
+    book.log(vec![Command::Configure(Box::new(observed))]);
+    book.all_report("web=du imap=uu");
+    let cure = book.ledger.cure(&group("shop")).map(|it| it.arguments().join(" "));
+    assert_eq!(cure.as_deref(), Some("biplane switch shop --to west"));
 }
 
 pub(super) fn story_of_work(mut each: impl FnMut(&str, Vec<u8>)) {
