@@ -194,6 +194,10 @@ impl AlarmSources<'_> {
             );
         }
         let Some(holds) = self.held_by(group) else { return };
+        let is_open = self.cx.ledger.alarms_kept().about(AlarmKind::Held, group.as_str()).is_some();
+        if !is_open && self.cx.ledger.is_paused_by_needed(group, self.cx.wall_now()) {
+            return;
+        }
         // These holds block only automatic failover; an operator can still switch.
         let own = |hold: &Hold| {
             matches!(hold, Hold::Dwell { .. } | Hold::TooFewSites | Hold::OneSiteVoted)

@@ -34,6 +34,20 @@ fn check_that_fails_while_the_needed_group_moves_is_no_flap() {
 }
 
 #[test]
+fn only_a_recent_planned_move_of_the_needed_group_explains_failed_checks() {
+    for kind in [Kind::Planned, Kind::Forced] {
+        let mut f = Fixture::new(app_needs_shop());
+        let is_paused = |f: &Fixture| f.cx.ledger.is_paused_by_needed(&app(), f.cx.wall_now());
+        f.register();
+        f.switch(kind, State::Fencing);
+        f.pass(Duration::from_secs(10));
+        assert_eq!(is_paused(&f), kind == Kind::Planned);
+        f.pass(Duration::from_secs(10));
+        assert!(!is_paused(&f), "a move that hangs must not silence the alarm");
+    }
+}
+
+#[test]
 fn failures_count_against_a_plane_only_if_they_outlast_the_outage_of_the_needed_group() {
     for (fail_until, has_recovered) in [(32, true), (40, false)] {
         let (mut f, mut report) = (Fixture::new(app_needs_shop()), ServedReport::default());

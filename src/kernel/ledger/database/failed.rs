@@ -3,13 +3,16 @@
 
 use std::time::Duration;
 
-use biplane_model::{ConcernKind, DatabaseRole, GroupName, Reason, reasons};
+use biplane_model::{ConcernKind, DatabaseRole, GroupName, Reason, WallTime, reasons, whole_ms};
 
 use crate::ledger::{ARBITER_SINCE, Ledger};
+use crate::switchover::Kind;
 
 /// Time in which health checks confirm an agent's error about its primary, and in which gateways forget the failures
 /// from before a database's failover.
 const DATABASE_SUSPECTED: Duration = Duration::from_secs(20);
+/// Time after a planned move in which its callers reconnect, and their health checks rise again.
+const CALLERS_RECOVER: Duration = Duration::from_secs(15);
 
 impl Ledger {
     /// Describes a server that has the lease and has stopped. In a maintenance, its health checks still pass.
@@ -40,6 +43,16 @@ impl Ledger {
         self.ruleset() >= ARBITER_SINCE
             && needed
                 .any(|it| self.in_flight(it) || self.fault_of_database(it, Duration::MAX).is_some())
+    }
+
+    /// Returns whether the planned move of a group that this one needs explains its failed checks.
+    pub(crate) fn is_paused_by_needed(&self, group: &GroupName, now: WallTime) -> bool {
+        let needed = self.settings.group(group).into_iter().flat_map(|it| it.needed());
+        let mut moves = needed.filter_map(|it| self.last_switchover(it));
+        moves.any(|it| {
+            let last_step = it.steps.last().map_or(0, |step| step.wall.0);
+            it.kind == Kind::Planned && now.0 < last_step + whole_ms(CALLERS_RECOVER)
+        })
     }
 
     fn fault_of_database(&self, group: &GroupName, failing: Duration) -> Option<Reason> {

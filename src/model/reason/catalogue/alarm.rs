@@ -47,7 +47,7 @@ catalogue! {
     standby_down(group, plane, health) = "{group} could not fail over now: on {plane} {health}"
         => "{group} is not ready to fail over: on {plane} {health}";
     switchover_stuck(id, outcome) = "{id} is stuck: {outcome}";
-    work_began(site, by, until, reason) = "{by} has announced work at site {site} until {until}[: {reason}]";
+    work_began(site, by, until, reason) = "{by} has announced work at site {site} until {until:time}[: {reason}]";
     work_ended(site, by) = "{by} has ended the work at site {site}";
-    work_explains(site, by, away) = "{by} has announced work at site {site}, or excluded its plane, so these page nobody: {away}";
+    work_explains(site, by, away) = "{by} has announced work at site {site}, or excluded its plane, so these alarms raise no page: {away}";
 }
