@@ -30,6 +30,8 @@ fn explains(Finding { kind, subjects, problem, .. }: &Finding, alarm: &AlarmStat
         AlarmKind::SiteLost => return is_about(Kind::SiteLost),
         AlarmKind::MemberLost | AlarmKind::DnsBehind => return is_about(Kind::Controller),
         AlarmKind::GatewayLost | AlarmKind::GatewayBehind => return is_about(Kind::Gateway),
+        AlarmKind::NotReady if alarm.group.is_none() => return is_about(Kind::Gateway),
+        AlarmKind::Work => return is_about(Kind::Alarm),
         AlarmKind::Ask => matches!(kind, Kind::Approval | Kind::DownOnBoth),
         AlarmKind::Stuck => *kind == Kind::Stuck,
         AlarmKind::PathBroken => is_outage || *kind == Kind::PathBroken,
@@ -68,11 +70,15 @@ fn of_kind(alike: &[&AlarmStatus]) -> Finding {
         AlarmKind::PathBroken => Severity::Critical,
         _ => alike.iter().map(|it| severity(it)).min().unwrap_or(Severity::Warning),
     };
-    let (command, effect) = match first.kind {
-        AlarmKind::Budget => (
-            format!("biplane ack {}", first.id),
-            "starts a new budget; find out first why the group moved so often",
-        ),
+    let unseen = alike.iter().find(|it| it.acknowledged.is_none());
+    let ack = unseen.map(|it| format!("biplane ack {}", it.id));
+    let (command, effect) = match (first.kind, ack) {
+        (AlarmKind::Budget, Some(ack)) => {
+            (ack, "starts a new budget; find out first why the group moved so often")
+        }
+        (AlarmKind::Unstable, Some(ack)) => {
+            (ack, "allows failovers to the plane again; find out first why it failed so often")
+        }
         _ => (
             "biplane alarms".to_owned(),
             "shows the details; an alarm ends soon after its cause is gone",
@@ -140,7 +146,7 @@ const fn title(kind: AlarmKind) -> &'static str {
         AlarmKind::UsersFail => "Users' requests fail",
         AlarmKind::PublicCertificate => "Certificate for users ends",
         AlarmKind::Answers => "Requests fail or are refused",
-        AlarmKind::Work => "Announced work",
+        AlarmKind::Work => "Absence raises no page",
         AlarmKind::More => "Too many alarms to list",
     }
 }

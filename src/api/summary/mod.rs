@@ -295,6 +295,7 @@ impl Summary {
         if facts.overview.quorum {
             findings.extend(group::findings(facts));
         }
+        processes::gather_at_work(facts, &mut findings);
         alarms::assign(&facts.alarms, &mut findings);
         // The outage of a database explains that of its callers, and only its own has a cure.
         findings.sort_by_key(|it| {

@@ -1,9 +1,11 @@
 //! Finds the problems of the quorum, of sites, and of controllers, observers and gateways.
 
-use biplane_kernel::controller::{ControllerState, GatewayRow, MemberStatus, ObserverKind};
+use biplane_kernel::controller::{
+    AlarmStatus, ControllerState, GatewayRow, MemberStatus, ObserverKind,
+};
 use biplane_kernel::health::Verdict;
 use biplane_kernel::ledger::AlarmKind;
-use biplane_model::SiteName;
+use biplane_model::{ReasonKind, SiteName};
 
 use super::{Facts, Finding, Kind, Severity, classes};
 
@@ -31,7 +33,49 @@ pub(super) fn findings(facts: &Facts<'_>) -> Vec<Finding> {
     sites
         .chain(controllers.map(lost_controller))
         .chain(gateways.iter().map(|alike| silent_gateways(alike)))
+        .chain(facts.alarms.iter().filter_map(stopped_gateway))
         .collect()
+}
+
+/// Replaces the findings that announced work explains by one about that work.
+pub(super) fn gather_at_work(facts: &Facts<'_>, findings: &mut Vec<Finding>) {
+    for alarm in &facts.alarms {
+        let reason = alarm.reasons.reason("text", &alarm.text);
+        let site = SiteName::new(&alarm.subject).ok();
+        let Some(site) = site.filter(|_| reason.is_kind(ReasonKind::WorkLasts)) else { continue };
+        let has_plane = facts.overview.planes.iter().any(|it| it.site == site);
+        let command = format!("biplane work {site} --end");
+        let next = format!(
+            "when the work is done, or users need the site, switch it on and run `{command}`"
+        );
+        let title = format!("Work is announced at site {site}");
+        let mut work =
+            Finding::new(Kind::Alarm, Severity::Warning, title, next).advising(&command, None);
+        work.subjects.push(alarm.subject.clone());
+        work.problem.details.push(alarm.text.clone());
+        let is_explained = |it: &mut Finding| {
+            it.problem.severity != Severity::Critical
+                && (it.site.as_ref() == Some(&site) || (has_plane && it.kind == Kind::NotReady))
+        };
+        for Finding { problem, .. } in findings.extract_if(.., is_explained) {
+            work.problem.details.push(problem.title);
+            work.problem.groups.extend(problem.groups);
+        }
+        findings.push(work);
+    }
+}
+
+fn stopped_gateway(alarm: &AlarmStatus) -> Option<Finding> {
+    let reason = alarm.reasons.reason("text", &alarm.text);
+    let name = reason.field_of(ReasonKind::GatewayStaysAway, "name")?;
+    let (title, command) =
+        (format!("Gateway {name} is stopped"), "systemctl start biplane-gateway");
+    let next = format!(
+        "on its host, run `{command}`; if it is gone for good, run `biplane gateway remove {name}`"
+    );
+    let finding = Finding::new(Kind::Gateway, Severity::Warning, title, next);
+    let finding = finding.advising(command, Some(format!("the host of {name}")));
+    Some(Finding { subjects: vec![alarm.subject.clone()], ..finding })
 }
 
 /// Returns whether a controller and a group run at a site. Alarms outlast their cause by some seconds.

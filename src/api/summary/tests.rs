@@ -1,6 +1,7 @@
 //! Tests of the summary in states that are slow or hard to reach with real processes.
 
 use biplane_kernel::controller::{Counts, GoalsShown};
+use biplane_model::{Reason, Reasons, reasons};
 use serde_json::{Value, json};
 
 use super::*;
@@ -228,4 +229,36 @@ fn site_is_back_only_when_its_controller_and_a_group_run() {
         page.members.push(serde_json::from_value(controller).unwrap());
         assert_eq!(summary(&page, &[alarm(AlarmKind::SiteLost, "rome", "")]).headline, title);
     }
+}
+
+/// Returns an alarm that has no group, with the fields of its text.
+fn alarm_saying(kind: AlarmKind, subject: &str, text: &Reason) -> AlarmStatus {
+    let reasons = Reasons::of("text", text);
+    AlarmStatus { group: None, reasons, ..alarm(kind, subject, &text.to_string()) }
+}
+
+#[test]
+fn announced_work_explains_the_missing_standby_but_no_outage() {
+    let text = reasons::work_lasts(&"rome", &"ann", &WallTime(1), &None::<Reason>);
+    let titles = |east| {
+        let overview = overview(&[row("shop", east, "down")]);
+        let alarms = vec![alarm_saying(AlarmKind::Work, "rome", &text)];
+        let problems = Summary::of(&Facts::new(&overview, alarms, Scope::Cluster)).problems;
+        assert!(problems.last().unwrap().next.contains("`biplane work rome --end`"));
+        Vec::from_iter(problems.into_iter().map(|it| it.title))
+    };
+    assert_eq!(titles("up"), ["Work is announced at site rome"]);
+    assert_eq!(titles("down"), ["shop is down on both planes", "Work is announced at site rome"]);
+}
+
+#[test]
+fn stopped_gateway_is_the_headline() {
+    let overview = overview(&[row("shop", "up", "up")]);
+    let text = reasons::gateway_stays_away(&"front", &"rome");
+    let alarms = vec![
+        alarm(AlarmKind::NotReady, "shop", "no gateway"),
+        alarm_saying(AlarmKind::NotReady, "gateway front", &text),
+    ];
+    let summary = Summary::of(&Facts::new(&overview, alarms, Scope::Cluster));
+    assert_eq!(summary.headline, "Gateway front is stopped");
 }

@@ -110,8 +110,8 @@ fn recent_move(facts: &Facts<'_>) -> Option<String> {
         recent.map(|(it, _)| &it.group).filter(|it| **it != last.group).collect();
     let before = match others.len() {
         0 => String::new(),
-        1 => format!(", and {} shortly before", others.first()?),
-        _ => ", and others shortly before".to_owned(),
+        1 => format!(", and {} before that", others.first()?),
+        _ => ", and others before that".to_owned(),
     };
     let when = match age_ms / 60_000 {
         0 => "less than a minute".to_owned(),

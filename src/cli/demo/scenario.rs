@@ -148,7 +148,7 @@ pub(super) trait Scenario: Sized {
         to: &str,
         before: Option<&str>,
     ) -> Result<SwitchoverRecord, String> {
-        self.until("health votes, then a failover", async |story| {
+        self.until("the controllers to agree on a failover", async |story| {
             let look = ClusterSnapshot::at(story.reach(), Self::GROUP).await?;
             let record = story.switchover("last").await;
             let record =

@@ -177,7 +177,7 @@ impl Story {
 
     async fn steady(&mut self) -> Result<String, String> {
         let since = self.log.now();
-        self.until("half a second without a fault", async |story| {
+        self.until("the first requests to succeed", async |story| {
             story.users_are_on(HOME, since, STEADY)
         })
         .await?;
@@ -216,7 +216,7 @@ impl Story {
     ) -> Result<((Duration, ClusterPoller), String), String> {
         let since = self.log.now();
         let onlooker = ClusterPoller::start(self.world.reach()?, Arc::clone(&self.log));
-        self.until("the observing client", async |story| {
+        self.until("the client that times the outage to start", async |story| {
             if story.log.observed_since(since) { Ok(()) } else { Err("no answer yet".to_owned()) }
         })
         .await?;
@@ -235,7 +235,7 @@ impl Story {
         made: Duration,
         before: Option<&str>,
     ) -> Result<(), String> {
-        self.until("the observing client to see the end", async |story| {
+        self.until("that client to see the end of the outage", async |story| {
             let seen = story.log.stages(made, before).verification_ms;
             seen.map(|_| ()).ok_or_else(|| "it has not seen the end yet".to_owned())
         })

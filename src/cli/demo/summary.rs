@@ -102,7 +102,7 @@ impl Summary {
         }
         let _ = writeln!(
             text,
-            "  page views (not orders) in the whole demo: {sent} sent, {failed} failed"
+            "  page views (not orders), also between the outages: {sent} sent, {failed} failed"
         );
         let _ = writeln!(text, "  log of all requests: {}", self.log);
         text

@@ -143,15 +143,15 @@ async fn judge(reach: &Reach, last: &Evacuation, json: bool) -> Result<Exit, Fai
             format!("{broken} groups have left {plane}, but not all of their users are served");
         return Err(Failure::failed(what, "`biplane ready` says what to repair"));
     }
-    if stay == 0 {
-        return Ok(Exit::Done);
-    }
-    let what = format!("{stay} groups stay on {plane}");
-    Err(Failure::failed(
-        what,
-        "`biplane explain GROUP` says why a group stays; to switch it anyway, use `biplane switch GROUP` with --forced, \
-         --override RULE or --with-approval",
-    ))
+    let Some(group) = last.left.keys().next() else { return Ok(Exit::Done) };
+    let what = match stay {
+        1 => format!("{group} stays on {plane}"),
+        _ => format!("{stay} groups stay on {plane}"),
+    };
+    let next = format!(
+        "`biplane switch {group} --dry-run` says why {group} stays, and what would move it anyway"
+    );
+    Err(Failure::failed(what, next))
 }
 
 async fn go_back(reach: &Reach, reason: &str, no_wait: bool, json: bool) -> Result<Exit, Failure> {

@@ -5,8 +5,7 @@ use std::time::Duration;
 
 use biplane_api::WorkBody;
 use biplane_kernel::controller::{AlarmStatus, Status};
-use biplane_kernel::ledger::AlarmKind;
-use biplane_model::{SiteName, whole_ms};
+use biplane_model::{ReasonKind, SiteName, whole_ms};
 use tokio::time::{Instant, sleep};
 
 use super::evacuate::evacuate_now;
@@ -28,7 +27,7 @@ pub struct WorkArgs {
     /// How long the work may last. A process that is still away after that raises a page
     #[arg(long = "for", value_name = "TIME", value_parser = span, default_value = "1h")]
     lasts: Duration,
-    /// A description of the work, which `status` shows
+    /// A description of the work, for the events and the audit log
     #[arg(long, value_name = "TEXT", default_value = "announced work")]
     reason: String,
     /// Wait until the site is back, and end the work. Groups stay where they are
@@ -55,7 +54,7 @@ async fn work(reach: &Reach, args: WorkArgs, json: bool) -> Result<Exit, Failure
         until_back(reach, site, json).await?;
         announce().await?;
         output(json, &body, || {
-            format!("the work at site {site} has ended; `biplane ready` shows its state\n")
+            format!("no work is announced at site {site} now; `biplane ready` shows its state\n")
         })?;
         return Ok(Exit::Done);
     }
@@ -104,11 +103,12 @@ async fn until_back(reach: &Reach, site: &SiteName, json: bool) -> Result<(), Fa
     loop {
         let alarms: Vec<AlarmStatus> = reach.client.get_json("/v1/alarms").await?;
         let mut alarms = alarms.into_iter();
-        let Some(away) =
-            alarms.find(|it| it.kind == AlarmKind::Work && it.subject == site.as_str())
-        else {
-            return Ok(());
+        let names_absences = |it: &AlarmStatus| {
+            let reason = it.reasons.reason("text", &it.text);
+            let away = reason.field_of(ReasonKind::WorkLasts, "away");
+            it.subject == site.as_str() && away.is_some_and(|it| !it.is_empty())
         };
+        let Some(away) = alarms.find(names_absences) else { return Ok(()) };
         if Instant::now() >= deadline {
             let what =
                 format!("site {site} is not back, so the work goes on: {}", printable(&away.text));

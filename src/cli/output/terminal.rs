@@ -118,15 +118,20 @@ pub(super) fn wrap(text: &str, columns: usize, indent: &str) -> Vec<String> {
 }
 
 /// Splits `text` at each space. A command in backticks stays in one piece if it fits into
-/// `columns`, so that it can be copied.
+/// `columns`, so that it can be copied. So does a number with its unit.
 fn words(text: &str, columns: usize) -> Vec<String> {
     let all: Vec<&str> = text.split(' ').collect();
     let toggles = |word: &&str| word.matches('`').count() % 2 == 1;
+    let is_unit = |word: &&str| {
+        matches!(word.trim_end_matches([',', '.', ';', ':', ')']), "%" | "ms" | "s" | "min" | "h")
+    };
     let mut rest = all.as_slice();
     let mut words = Vec::new();
     while let Some((first, others)) = rest.split_first() {
         let closing = toggles(first).then(|| others.iter().position(toggles)).flatten();
-        let (span, after) = rest.split_at(closing.map_or(1, |at| at + 2));
+        let has_unit =
+            first.ends_with(|it: char| it.is_ascii_digit()) && others.first().is_some_and(is_unit);
+        let (span, after) = rest.split_at(closing.map_or(1 + usize::from(has_unit), |at| at + 2));
         let whole = span.join(" ");
         if whole.width() <= columns {
             words.push(whole);

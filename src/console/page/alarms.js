@@ -10,13 +10,16 @@ import { marked, prose, section, when } from "./parts.js";
 /** The most alarms of one cause that show before a person asks for the others. */
 const LISTED = 6;
 
+/** A lost site explains the other pages, so it comes first. */
+const weight = ({ kind, severity }) => (kind === "site-lost") + (severity === "page");
+
 /** The causes that have alarms, worst first, as `{ title, isCritical, ids, alarms }`. The overview may lack the alarms of some ids. */
 function causes() {
   const { alarms, summary } = live.overview;
   const described = alarms.map((alarm, place) => ({ ...alarm, ...summary.alarms[place] }));
   const problems = summary.problems.filter(it => it.alarms.length > 0);
   return [...new Set([...problems.map(it => it.title), ...described.map(it => it.cause)])].map(title => {
-    const own = described.filter(it => it.cause === title).sort((one, other) => (other.severity === "page") - (one.severity === "page"));
+    const own = described.filter(it => it.cause === title).sort((one, other) => weight(other) - weight(one));
     const same = problems.filter(it => it.title === title);
     return {
       title, alarms: own, ids: [...new Set([...same.flatMap(it => it.alarms), ...own.map(it => it.id)])],

@@ -5,7 +5,7 @@ import { field } from "./confirm.js";
 import { h } from "./dom.js";
 import { count, moment } from "./format.js";
 import { read, redraw } from "./live.js";
-import { groupLink, heading, loaded, prose, section, switchoverLink, table } from "./parts.js";
+import { eventWords, groupLink, heading, loaded, prose, section, switchoverLink, table } from "./parts.js";
 
 const KINDS = {
   "": "All events", people: "Actions with an author", switchover: "Switchovers", route: "Routes", ask: "Approvals", health: "Health",
@@ -35,9 +35,9 @@ function list({ events: found, more }) {
     redraw();
   };
   return [
-    table(["When", "Who", "Group", "What"], [...found].reverse(), it => it.id, ({ at, about, group, text }) => [
+    table(["When", "Who", "Group", "What"], [...found].reverse(), it => it.id, ({ at, about, group, text, reasons }) => [
       moment(at), about?.by ?? h("span.soft", "Biplane"), group && groupLink(group),
-      [prose(text), about?.switchover && [" ", switchoverLink(about.switchover, "Timeline")]],
+      [prose(eventWords({ text, reasons })), about?.switchover && [" ", switchoverLink(about.switchover, "Timeline")]],
     ], "No events match."),
     h("div.actions",
       pages.length > 0 && h("button", { type: "button", onclick: turn(pages.slice(0, -1)) }, "Newer"),

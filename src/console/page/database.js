@@ -12,7 +12,7 @@ export function serverWords({ role, streaming, synchronous, fork }, lag) {
   if (role === "stopped") return "accepts no writes";
   if (role !== "standby") return role;
   if (!streaming) return "standby, not streaming";
-  return `standby, ${lag == null ? "lag unknown" : `${lag < 1000 ? "less than 1 s" : span(lag)} behind`}`;
+  return `standby, ${lag == null ? "lag unknown" : `${lag < 1000 ? "less than 1\u00a0s" : span(lag)} behind`}`;
 }
 
 export const serverRole = (server, lag) => `${server.stale_since ? "no recent report; was " : ""}${serverWords(server, lag)}`;
@@ -64,7 +64,8 @@ export function lossWords({ data, accepted_loss: accepted, accepted_by: by }) {
   const { transactions: exact, saved, stores } = data ?? {};
   return [
     ...Object.entries(stores ?? {}).map(storeLossWords),
-    !stores && exact != null && `Only the old primary had ${transactions(exact)}${saved ? `, saved on its host in ${saved}` : ""}.`,
+    !stores && exact === 0 && "The new primary has every transaction of the old one.",
+    !stores && exact > 0 && `Only the old primary had ${transactions(exact)}${saved ? `, saved on its host in ${saved}` : ""}.`,
     accepted && `${by ?? "An operator"} accepted ${accepted === "any" ? "any loss" : `a loss of up to ${accepted}`}.`,
   ].filter(Boolean).join(" ");
 }

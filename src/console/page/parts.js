@@ -117,7 +117,7 @@ export function planes(row, to) {
 export const verdictOf = ({ about, reasons }) => about?.verdict ?? reasons?.text?.fields?.health;
 
 /** The events about health that tell of the end of a failure. */
-const RELIEFS = ["users_failures_ended", "users_evidence_ended", "way_in_evidence_ended"];
+const RELIEFS = ["users_failures_ended", "users_evidence_ended", "way_in_evidence_ended", "gateway_address_returned"];
 
 function tone(event) {
   const { kind, reasons } = event;
@@ -133,7 +133,7 @@ const NOUNS = { s: "Switchover", p: "Approval request", a: "Alarm", d: "Drill", 
 export function eventWords({ group, text, reasons }) {
   const { kind, fields } = reasons?.text ?? {};
   const words = kind === "alarm_raised" ? `Alarm: ${text.slice(text.indexOf(": ") + 2)}`
-    : kind === "alarm_cleared" ? `The alarm about ${fields.subject} has ended (${fields.alarm_kind.replaceAll("-", " ")})`
+    : kind === "alarm_cleared" ? `The alarm “${fields.alarm_kind.replaceAll("-", " ")}: ${fields.subject}” has ended`
       : text.replace(/^([spadgv])\d+-\d+/, (_, letter) => NOUNS[letter]);
   return group && !words.includes(group) ? `${group}: ${words}` : words;
 }

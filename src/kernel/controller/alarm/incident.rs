@@ -48,22 +48,40 @@ impl<'a> IncidentState<'a> {
 
     /// Puts the state of the users before the text of the leading alarm, and the next step after it.
     pub(super) fn text(&self, sender: MessageContext<'_>, cause: &str) -> String {
+        let ledger = &sender.cx.ledger;
+        let is_own = |it: &&GroupName| sender.receiver.audience.serves(sender.config, it);
+        if self.phase == Phase::Cleared {
+            let groups = ledger.routes().keys().filter(is_own);
+            let is_related = |it: &&GroupName| {
+                self.incident.id != self.lead.id
+                    || self.lead.condition.owning_group().is_none_or(|own| own == *it)
+            };
+            let served = groups.filter(is_related).filter(|it| self.is_served_again(ledger, it));
+            let served = Vec::from_iter(served);
+            return clause(&served, limits::FAILOVERS_NAMED, reasons::incident_served_again)
+                .map_or_else(
+                    || cause.to_owned(),
+                    |it| format!("{it}. The last alarm was: {cause}"),
+                );
+        }
         if self.pages.is_empty() || self.phase != Phase::Raised {
             return cause.to_owned();
         }
-        let ledger = &sender.cx.ledger;
         let named: BTreeSet<_> =
             self.pages.iter().filter_map(|it| it.condition.owning_group()).collect();
         let is_of_all = self.pages.iter().any(|it| it.condition.owning_group().is_none());
         let groups = ledger.routes().keys().filter(|it| is_of_all || named.contains(it));
-        let groups = groups.filter(|it| sender.receiver.audience.serves(sender.config, it));
+        let groups = groups.filter(is_own);
         let (failing, others): (Vec<&GroupName>, Vec<_>) =
             groups.partition(|it| self.fails(ledger, it));
         let served =
             Vec::from_iter(others.into_iter().filter(|it| self.is_served_again(ledger, it)));
+        let (saved, hurt): (Vec<&GroupName>, Vec<_>) =
+            failing.iter().copied().partition(|it| is_saved_by_retries(ledger, it));
         let users = [
             clause(&served, limits::FAILOVERS_NAMED, reasons::incident_served_again),
-            clause(&failing, limits::FAILOVERS_NAMED, reasons::incident_users_fail),
+            clause(&hurt, limits::FAILOVERS_NAMED, reasons::incident_users_fail),
+            clause(&saved, limits::FAILOVERS_NAMED, reasons::incident_retries_serve),
         ];
         let mut users: Vec<Reason> = users.into_iter().flatten().collect();
         if users.is_empty() {
@@ -107,4 +125,10 @@ impl<'a> IncidentState<'a> {
                     .is_some_and(|it| it.result == VerificationResult::Verified)
         })
     }
+}
+
+/// Returns whether all gateways have counted the group's outage, and no user has seen a failure.
+fn is_saved_by_retries(ledger: &Ledger, group: &GroupName) -> bool {
+    let counts = ledger.open_outage(group).and_then(|it| it.users.as_ref());
+    counts.is_some_and(|it| it.saved > 0 && it.failed == 0 && it.unknown.is_empty())
 }

@@ -1,7 +1,7 @@
 //! Turns the alarms that announced work explains into one ticket. When the work ends, those that remain
 //! are raised as usual.
 
-use biplane_model::{GatewayName, PlaneName, Reason, SiteName, reasons};
+use biplane_model::{GatewayName, PlaneName, Reason, ReasonKind, SiteName, reasons};
 
 use super::conditions::Conditions;
 use super::database::is_fork;
@@ -18,17 +18,34 @@ pub(crate) fn explain_by_work(cx: &Context, survey: &Survey<'_>, all: &mut Condi
     };
     for site in config.sites().into_keys() {
         let Some(by) = cx.ledger.worker_at(site, cx.wall_now()) else { continue };
+        let work = cx.ledger.announced_work(site, cx.wall_now());
         let mut away: Vec<Reason> = Vec::new();
         all.0.retain(|(kind, subject), condition| {
-            let is_explained = site_of_absence(survey, condition) == Some(site);
-            away.extend(is_explained.then(|| format!("{} of {subject}", kind.as_str()).into()));
-            !is_explained
+            let is_absence = site_of_absence(survey, condition) == Some(site);
+            away.extend(is_absence.then(|| format!("{} of {subject}", kind.as_str()).into()));
+            !(is_absence || (work.is_some() && is_missing_standby(survey, condition, site)))
         });
         away.truncate(NAMED);
-        if !away.is_empty() {
-            all.add(AlarmKind::Work, site.as_str(), reasons::work_explains(site, &by, &away));
+        let away = Some(away).filter(|it| !it.is_empty());
+        let text = match work {
+            Some(work) => Some(reasons::work_lasts(site, &by, &work.until_wall, &away)),
+            None => away.map(|away| reasons::work_explains(site, &by, &away)),
+        };
+        if let Some(text) = text {
+            all.add(AlarmKind::Work, site.as_str(), text);
         }
     }
+}
+
+/// Returns whether a ticket only repeats that the site cannot take users.
+fn is_missing_standby(survey: &Survey<'_>, condition: &Condition, site: &SiteName) -> bool {
+    let standby_site = || {
+        let active = &survey.ledger.routes().get(condition.group.as_ref()?)?.plane;
+        survey.config.plane_site(survey.config.other_plane(active)?)
+    };
+    let gateway_site = condition.text.field_of(ReasonKind::GatewayStaysAway, "site");
+    matches!(condition.kind, AlarmKind::NotReady | AlarmKind::Standby)
+        && gateway_site.map_or_else(|| standby_site() == Some(site), |it| it == site.as_str())
 }
 
 /// Returns the site that would cause a page by being switched off, unless users have it.
@@ -63,7 +80,7 @@ fn is_about_agent_on(ledger: &Ledger, condition: &Condition, plane: &PlaneName) 
         || condition.subject == format!("{group} on {plane}")
 }
 
-/// Refuses work at a site that the quorum cannot spare.
+/// Refuses work at a site that the quorum cannot spare, or whose plane an operator has excluded.
 pub(crate) fn refuse_work(cx: &Context, action: &Action) -> Option<Refusal> {
     let Action::Work { site, for_ms, .. } = action else { return None };
     let (ledger, config) = (&cx.ledger, cx.ledger.config()?);
@@ -75,6 +92,20 @@ pub(crate) fn refuse_work(cx: &Context, action: &Action) -> Option<Refusal> {
             RefusalKind::NotFound,
             format!("there is no site `{site}`"),
             "`biplane controller list` shows the sites",
+        );
+    }
+    let mut planes = config.planes.iter().filter(|it| it.site == *site).map(|it| &it.name);
+    if for_ms.is_some()
+        && ledger.announced_work(site, cx.wall_now()).is_none()
+        && let Some(plane) = planes.find(|it| ledger.drained().contains_key(*it))
+    {
+        return refusal(
+            RefusalKind::Conflict,
+            format!("{plane} is excluded already, and the end of the work would end that too"),
+            &format!(
+                "the absence of an excluded plane raises no page either: run `biplane evacuate {plane}`, and switch it off. \
+                 Or run `biplane include {plane}` first"
+            ),
         );
     }
     let (staying, away): (Vec<_>, Vec<_>) =

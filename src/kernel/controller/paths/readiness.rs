@@ -415,7 +415,10 @@ impl<'a> Inspector<'a> {
                 Hold::Budget { .. } => {
                     "acknowledge the alarm `budget`, whose id `biplane alarms` shows, or raise `budget`"
                 }
-                Hold::InFlight | Hold::Dwell { .. } | Hold::TargetUnstable => {
+                Hold::TargetUnstable => {
+                    "repair the plane, and acknowledge the alarm `unstable`, whose id `biplane alarms` shows"
+                }
+                Hold::InFlight | Hold::Dwell { .. } => {
                     "wait for it to end; `biplane explain GROUP` shows the details"
                 }
                 _ => "`biplane explain GROUP` shows what must change",

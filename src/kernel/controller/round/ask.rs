@@ -177,6 +177,9 @@ impl Questions {
                 continue;
             }
             match self.evidence_against_route(cx, &group) {
+                Some(_) if fails_on_both_planes(cx, &group) => {
+                    self.ask_at.add(&group, cx.now + limits::ASK_BACKOFF_MIN);
+                }
                 Some(why) => {
                     by_reason
                         .entry(why.legacy())
@@ -286,6 +289,14 @@ fn carries_users(ledger: &Ledger, group: &GroupName, service: &ServiceName, plan
     let Some(config) = ledger.config() else { return false };
     ledger.is_active(group, &config.planes[plane].name)
         && config.services.get(service).is_some_and(|s| s.critical)
+}
+
+/// Returns whether a planned move of the group's database fails its checks. They fall and rise on both
+/// planes, but seconds apart, which would look like a reason to fail over. A lost site is still one.
+fn fails_on_both_planes(cx: &Context, group: &GroupName) -> bool {
+    cx.ledger.is_paused_by_needed(group, cx.wall_now())
+        && cx.ledger.dead_way_in(group).is_none()
+        && !cx.ledger.observers().values().any(|it| it.lost)
 }
 
 /// Returns whether any observer reports a critical service as down or degraded on an active plane

@@ -54,6 +54,7 @@ impl AlarmKind {
                 Self::Agent
                     | Self::Database
                     | Self::DeviceFailed
+                    | Self::Failover
                     | Self::Standby
                     | Self::NotReady
                     | Self::Lag

@@ -41,8 +41,10 @@ impl Ledger {
     pub(crate) fn lacks_needed(&self, group: &GroupName) -> bool {
         let mut needed = self.settings.group(group).into_iter().flat_map(|it| it.needed());
         self.ruleset() >= ARBITER_SINCE
-            && needed
-                .any(|it| self.in_flight(it) || self.fault_of_database(it, Duration::MAX).is_some())
+            && (self.is_paused_by_needed(group, self.wall)
+                || needed.any(|it| {
+                    self.in_flight(it) || self.fault_of_database(it, Duration::MAX).is_some()
+                }))
     }
 
     /// Returns whether the planned move of a group that this one needs explains its failed checks.

@@ -1,4 +1,4 @@
-//! Announced work at a site. Its plane is excluded meanwhile, and its absence pages nobody. Since ruleset 14.
+//! Announced work at a site. Its plane is excluded meanwhile, and its absence raises no page. Since ruleset 14.
 
 use biplane_model::{SiteName, WallTime, reasons};
 
@@ -19,6 +19,10 @@ pub(crate) fn announce_work(
     reason: String,
 ) -> Outcome {
     let (config, now) = (ledger.config().cloned(), ledger.wall);
+    // The plane may be excluded for another reason.
+    if for_ms.is_none() && ledger.announced_work(&site, now).is_none() {
+        return Outcome::Done {};
+    }
     let reason = ledger.bounded(reason.into());
     for plane in config.iter().flat_map(|it| &it.planes).filter(|it| it.site == site) {
         let change = OperatorChange { on: for_ms.is_some(), reason: reason.clone(), for_ms };

@@ -87,6 +87,16 @@ fn cure_of_an_observed_group_is_the_most_careful_switch() {
     assert_eq!(cure.as_deref(), Some("biplane switch shop --to west"));
 }
 
+#[test]
+fn end_of_work_that_was_not_announced_keeps_an_exclusion() {
+    let mut book = book();
+    let (request, by, site) = (key(2, 1), "ann".to_owned(), SiteName::new("west").unwrap());
+    let exclusion = book.drain("west", true);
+    book.log(vec![exclusion]);
+    book.log(vec![Command::Work { request, by, site, for_ms: None, reason: String::new() }]);
+    assert!(book.ledger.drained().contains_key("west"));
+}
+
 pub(super) fn story_of_work(mut each: impl FnMut(&str, Vec<u8>)) {
     let mut book = book();
     let (request, by, site) = (key(1, 1), "ann".to_owned(), SiteName::new("west").unwrap());

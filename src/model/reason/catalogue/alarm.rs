@@ -24,6 +24,7 @@ catalogue! {
     group_held(group, why) = "{group} is not moved: {why}";
     group_held_by_policy(group, why) = "{group} is not moved: {why}; `biplane switch {group}` moves it now";
     incident_no_outage() = "No outage is known";
+    incident_retries_serve(groups, count) = "{groups} {count:has} a failed plane, but retries have saved every request";
     incident_served_again(groups, count) = "{groups} {count:has} failed over, and users are served again";
     incident_users_fail(groups, count) = "{groups} {count:has} an outage";
     more_alarms(count, alarm_kind, places) =
@@ -49,5 +50,6 @@ catalogue! {
     switchover_stuck(id, outcome) = "{id} is stuck: {outcome}";
     work_began(site, by, until, reason) = "{by} has announced work at site {site} until {until:time}[: {reason}]";
     work_ended(site, by) = "{by} has ended the work at site {site}";
-    work_explains(site, by, away) = "{by} has announced work at site {site}, or excluded its plane, so these alarms raise no page: {away}";
+    work_explains(site, by, away) = "{by} has excluded the plane of site {site}, so these alarms raise no page: {away}";
+    work_lasts(site, by, until, away) = "{by} has announced work at site {site} until {until:time}[, so these alarms raise no page: {away}]";
 }
