@@ -17,6 +17,7 @@ labelled! {
         CatchUpTimedOut = "catch_up_timed_out",
         DatabaseCatchUpTimedOut = "database_catch_up_timed_out",
         DrillFound = "drill_found",
+        GatewayStaysAway = "gateway_stays_away",
         GroupHeldByPolicy = "group_held_by_policy",
         HoldRule = "hold_rule",
         HoldTargetLacksData = "hold_target_lacks_data",
@@ -31,6 +32,7 @@ labelled! {
         SplitNeedsPaths = "split_needs_paths",
         SwitchoverStuck = "switchover_stuck",
         TargetNotUp = "target_not_up",
+        WorkLasts = "work_lasts",
     }
 }
 
