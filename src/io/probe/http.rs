@@ -17,7 +17,7 @@ pub(super) const AGENT: &str = concat!("biplane-probe/", env!("CARGO_PKG_VERSION
 
 /// Returns whether a request with these headers is a probe of any version.
 pub fn is_probe(headers: &HeaderMap) -> bool {
-    let product = AGENT.trim_end_matches(env!("CARGO_PKG_VERSION"));
+    let product = &AGENT[..AGENT.len() - env!("CARGO_PKG_VERSION").len()];
     headers.get(USER_AGENT).is_some_and(|it| it.as_bytes().starts_with(product.as_bytes()))
 }
 
