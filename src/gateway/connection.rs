@@ -140,7 +140,7 @@ async fn open(
         let (first, other) = link::planes(route, &entry, client.address(), None);
         let mut visit = TcpVisit::new(shared, &route.name, &entry, first, client.address());
         for plane in std::iter::once(first).chain(other) {
-            let Ok(slot) = route.slot(plane, Claim { priority, client: None }).await else {
+            let Ok(slot) = route.slot(plane, || Claim { priority, client: None }).await else {
                 visit.shed();
                 if other.is_some_and(|other| link::is_available(&entry, other)) {
                     continue;

@@ -226,8 +226,13 @@ impl Slot {
 
 impl CarriedRoute {
     /// Waits for a slot on a plane, if the route has a limit.
-    pub(super) async fn slot(&self, plane: &PlaneName, claim: Claim) -> Result<Slot, Shed> {
+    pub(super) async fn slot(
+        &self,
+        plane: &PlaneName,
+        claim: impl FnOnce() -> Claim,
+    ) -> Result<Slot, Shed> {
         let Some(limit) = self.limit.load_full() else { return Ok(Slot(None)) };
+        let claim = claim();
         Box::pin(limit.take(plane, claim)).await.inspect_err(|Shed| {
             let (route, plane) = (self.name.to_string(), plane.to_string());
             metrics::counter!("biplane_gateway_shed_total", "route" => route, "plane" => plane, "priority" => claim.priority.as_str())

@@ -134,7 +134,7 @@ impl Exchange<'_> {
     /// Sends the request to a plane, and counts the result.
     pub(super) async fn attempt(&self, plane: &PlaneName) -> Outcome {
         let lane = self.backend.route.lane(plane);
-        let slot = self.backend.route.slot(plane, self.claim()).await;
+        let slot = self.backend.route.slot(plane, || self.claim()).await;
         let began = Instant::now();
         let mut count = AttemptCounter { exchange: self, lane, began, counted: false };
         let Ok(slot) = slot else {

@@ -57,7 +57,12 @@ impl User {
     /// Tells visitors apart, also behind a proxy that is not trusted. One who forges the header
     /// reveals only their own paths.
     pub(super) fn visitor(self, headers: &HeaderMap, session: &Session) -> Visitor {
-        let named = headers.get(FORWARDED_FOR).map(HeaderValue::as_bytes);
+        self.visitor_named(headers.get(FORWARDED_FOR), session)
+    }
+
+    /// Like [`Self::visitor`], for a request with this `X-Forwarded-For`.
+    pub(super) fn visitor_named(self, named: Option<&HeaderValue>, session: &Session) -> Visitor {
+        let named = named.map(HeaderValue::as_bytes);
         if named.is_none() && self.is_known_proxy(session) {
             return Visitor::Anyone;
         }

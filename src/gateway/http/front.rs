@@ -132,8 +132,8 @@ impl HttpFrontend {
         if self.rules.is_empty() {
             return &self.default;
         }
-        let host = request.host.as_ref().map_or("", |host| host.host());
-        let found = self.rules.iter().find(|(rule, _)| rule.matches(host, request.path.path()));
+        let (host, path) = (request.host_name(), request.path.path());
+        let found = self.rules.iter().find(|(rule, _)| rule.matches(host, path));
         found.map_or(&self.default, |(_, backend)| backend)
     }
 }

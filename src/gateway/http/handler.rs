@@ -46,6 +46,7 @@ impl Service<Request<Incoming>> for Requests {
             if let Some(mirror) = &backend.mirror {
                 mirror.select(&mut request, session.is_trusted);
             }
+            request.spare_headers();
             let answer = answer(session, backend, &request).await;
             let response = finish(session, backend, &mut request, answer);
             Ok(response.map(|source| ResponseBody::new(source, &mut request, busy)))

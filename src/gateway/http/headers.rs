@@ -55,8 +55,8 @@ pub(super) struct Hop {
 pub(super) fn remove_hop_by_hop(headers: &mut HeaderMap) -> Hop {
     let mut hop = Hop::default();
     let mut named = Vec::new();
-    let found: Vec<_> = headers.keys().filter(|name| is_hop_by_hop(name)).cloned().collect();
-    for name in found {
+    loop {
+        let Some(name) = headers.keys().find(|name| is_hop_by_hop(name)).cloned() else { break };
         match name {
             CONNECTION => {
                 for option in items(headers, CONNECTION) {
@@ -119,6 +119,11 @@ pub(super) fn add_upgrade(headers: &mut HeaderMap, protocol: Option<HeaderValue>
 /// Removes repetitions of `Content-Length`, which many receivers reject. hyper has checked that they
 /// agree, if the message has a body.
 pub(super) fn deduplicate_length(headers: &mut HeaderMap) {
+    let may_repeat = headers.len() > headers.keys_len()
+        || headers.get(CONTENT_LENGTH).is_some_and(|it| it.as_bytes().contains(&b','));
+    if !may_repeat {
+        return;
+    }
     let repeated = items(headers, CONTENT_LENGTH).nth(1).map(HeaderValue::from_bytes);
     if let Some(Ok(length)) = repeated {
         headers.insert(CONTENT_LENGTH, length);

@@ -2,7 +2,7 @@
 
 use std::borrow::Cow;
 use std::sync::atomic::{AtomicBool, Ordering};
-use std::sync::{Arc, OnceLock};
+use std::sync::{Arc, Mutex, OnceLock, PoisonError};
 
 use biplane_io::probe::is_probe;
 use biplane_model::DrillId;
@@ -42,6 +42,8 @@ pub(super) struct Outgoing {
     pub(super) path: PathAndQuery,
     pub(super) version: Version,
     pub(super) headers: HeaderMap,
+    /// The same headers, for the first attempt. See [`Self::spare_headers`].
+    spare: Mutex<Option<HeaderMap>>,
     /// Whether a plane may have seen the request.
     sent: AtomicBool,
     /// Whether the standby plane has yet to get a copy.
@@ -71,7 +73,7 @@ impl Outgoing {
         let (version, mut headers) = (head.version, head.headers);
         let target = head.uri.into_parts();
         let path = target.path_and_query.unwrap_or_else(|| PathAndQuery::from_static("/"));
-        let host = host_of(target.authority, &headers, version);
+        let host = host_of(target.authority, &headers, version, session);
         let user = User::of(&headers, session);
         let hop = headers::remove_hop_by_hop(&mut headers);
         // An invalid request is built all the same, so that it is answered and logged like any
@@ -116,6 +118,7 @@ impl Outgoing {
             host: host.ok().flatten(),
             path,
             version,
+            spare: Mutex::new(None),
             sent: AtomicBool::new(false),
             is_sampled: AtomicBool::new(false),
             drill: OnceLock::new(),
@@ -136,6 +139,11 @@ impl Outgoing {
     /// users on one connection.
     pub(super) fn is_multiplexed(&self) -> bool {
         self.version == Version::HTTP_2
+    }
+
+    /// Returns the host without its port, or nothing if the request has none.
+    pub(super) fn host_name(&self) -> &str {
+        self.host.as_ref().map_or("", |host| without_port(host.as_str()))
     }
 
     pub(super) fn id_text(&self) -> Option<&str> {
@@ -176,8 +184,16 @@ impl Outgoing {
         whole
     }
 
+    /// Keeps a copy of the headers, so that the first attempt can take the client's own map. hyper
+    /// reuses that for the response and the next request, so unlike a copy it has room to grow.
+    pub(super) fn spare_headers(&mut self) {
+        let copy = self.headers.clone();
+        self.spare = Mutex::new(Some(std::mem::replace(&mut self.headers, copy)));
+    }
+
     fn headers_for(&self, session: &Session, backend: &Backend, to: &Destination) -> HeaderMap {
-        let mut headers = self.headers.clone();
+        let spare = self.spare.lock().unwrap_or_else(PoisonError::into_inner).take();
+        let mut headers = spare.unwrap_or_else(|| self.headers.clone());
         self.user.announce(&mut headers, session);
         if let Some(id) = self.id.as_ref().filter(|_| session.front.mode.request_id) {
             headers.insert(REQUEST_ID, id.clone());
@@ -239,19 +255,43 @@ fn host_of(
     of_target: Option<Authority>,
     headers: &HeaderMap,
     version: Version,
+    session: &Session,
 ) -> Result<Option<Authority>, Failure> {
     let mut written = headers.get_all(HOST).iter();
     let host = match (of_target, written.next(), written.next()) {
         (Some(host), _, None) => host,
-        (None, Some(host), None) => host.as_bytes().try_into().map_err(|_| Failure::Host)?,
+        (None, Some(host), None) => session.parse_host(host).ok_or(Failure::Host)?,
         (None, None, _) if version == Version::HTTP_10 => return Ok(None),
         _ => return Err(Failure::Host),
     };
-    if host.as_str().contains('@') { Err(Failure::Host) } else { Ok(Some(host)) }
+    if host.as_str().bytes().any(|byte| byte == b'@') { Err(Failure::Host) } else { Ok(Some(host)) }
+}
+
+/// Does what `Authority::host` does for a host without a user name, at a fifth of the cost.
+fn without_port(host: &str) -> &str {
+    let end = if host.starts_with('[') {
+        host.bytes().position(|byte| byte == b']').map(|bracket| bracket + 1)
+    } else {
+        host.bytes().position(|byte| byte == b':')
+    };
+    &host[..end.unwrap_or(host.len())]
 }
 
 /// Applies the limit on the size of a head. For HTTP/1, hyper does that.
 fn is_too_large(path: &PathAndQuery, headers: &HeaderMap) -> bool {
     let lines = headers.iter().map(|(name, value)| name.as_str().len() + value.len());
     path.as_str().len() + lines.sum::<usize>() > limits::HEAD_BYTES as usize
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn port_is_removed_as_hyper_does_it() {
+        for host in ["shop.test", "shop.test:80", "shop.test:", "10.0.0.1:8", "[::1]", "[::1]:443"]
+        {
+            assert_eq!(without_port(host), Authority::from_static(host).host());
+        }
+    }
 }

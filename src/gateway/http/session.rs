@@ -5,6 +5,7 @@ use std::sync::atomic::{AtomicBool, AtomicU32, AtomicUsize, Ordering};
 use std::sync::{Arc, OnceLock};
 
 use hyper::header::HeaderValue;
+use hyper::http::uri::Authority;
 use tokio::time::Instant;
 
 use super::front::HttpFrontend;
@@ -14,6 +15,8 @@ use crate::shared::{ConnectionSlot, GatewayState};
 
 /// Number of times per `idle_timeout` that a connection checks whether it was used.
 const IDLE_CHECKS: u32 = 8;
+/// The longest `Host` that a connection keeps: a DNS name and a port.
+const HOST_BYTES: usize = 260;
 
 /// A boolean that the tasks of a connection share.
 #[derive(Default)]
@@ -62,6 +65,8 @@ pub(super) struct Session {
     pub(super) flags: Flags,
     /// When an HTTP/1 client closed its side, while it was waiting for a response.
     pub(super) closed_at: OnceLock<Instant>,
+    /// The `Host` of the first request, which the others nearly always repeat.
+    first_host: OnceLock<Authority>,
     place: ConnectionSlot,
     /// The number of requests, uploads and tunnels in flight.
     busy: AtomicUsize,
@@ -74,8 +79,32 @@ impl Session {
         let address = HeaderValue::try_from(client.address().to_string());
         let address = address.expect("an IP address is a valid header value");
         let is_trusted = front.mode.trusts(client.address());
-        let (logins, flags, closed_at, busy, begun) = Default::default();
-        Self { front, client, address, is_trusted, logins, flags, closed_at, place, busy, begun }
+        let (logins, flags, closed_at, first_host, busy, begun) = Default::default();
+        Self {
+            front,
+            client,
+            address,
+            is_trusted,
+            logins,
+            flags,
+            closed_at,
+            first_host,
+            place,
+            busy,
+            begun,
+        }
+    }
+
+    /// Parses the value of a request's `Host`.
+    pub(super) fn parse_host(&self, written: &HeaderValue) -> Option<Authority> {
+        let first = self.first_host.get().filter(|it| it.as_str().as_bytes() == written.as_bytes());
+        first.cloned().or_else(|| {
+            let host = Authority::try_from(written.as_bytes()).ok()?;
+            if written.len() <= HOST_BYTES {
+                self.first_host.get_or_init(|| host.clone());
+            }
+            Some(host)
+        })
     }
 
     /// Returns whether the client is one of `trusted_proxies`, or runs on this host, as a tunnel does.

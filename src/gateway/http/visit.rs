@@ -76,9 +76,15 @@ impl Visit {
         let plan =
             if may_sample { record.with(|it, now| it.plan(now, plane)) } else { Plan::default() };
         let route = route_hash(&backend.route.name, request);
+        let has_proxy_headers = request.headers.keys().any(names_proxy);
         // A trusted proxy's headers have given the user's own address.
-        let has_proxy_headers = !session.is_trusted && request.headers.keys().any(names_proxy);
-        let is_from_proxy = has_proxy_headers || request.user.is_known_proxy(session);
+        let is_from_proxy =
+            (has_proxy_headers && !session.is_trusted) || request.user.is_known_proxy(session);
+        let visitor = if has_proxy_headers {
+            request.user.visitor(&request.headers, session)
+        } else {
+            request.user.visitor_named(None, session)
+        };
         let counted = Request {
             epoch: entry.epoch,
             plane,
@@ -101,7 +107,7 @@ impl Visit {
             plan,
             is_repeatable,
             may_copy,
-            visitor: request.user.visitor(&request.headers, session),
+            visitor,
             route: backend.route.name.clone(),
             method: request.method.clone(),
             host: request.host.clone(),
@@ -219,7 +225,7 @@ fn is_health_check(headers: &HeaderMap) -> bool {
 /// See [`Request::route`].
 fn route_hash(route: &ServiceName, request: &Outgoing) -> u32 {
     let mut hasher = FnvHasher::default();
-    let host = request.host.as_ref().map_or("", Authority::host);
+    let host = request.host_name();
     for part in [route.as_str(), host].into_iter().chain(segments_of(request.path.path())) {
         hasher.write(part.as_bytes());
         hasher.write_u8(b'/');
