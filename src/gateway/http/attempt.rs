@@ -60,8 +60,8 @@ impl Ending {
     }
 }
 
-/// The result of an attempt.
-pub(super) type Outcome = Result<PlaneResponse, Failure>;
+/// The result of an attempt. Several futures pass it on, and a box costs less than those moves.
+pub(super) type Outcome = Result<Box<PlaneResponse>, Failure>;
 
 /// A request together with the route entry under which it is sent.
 pub(super) struct Exchange<'a> {

@@ -83,7 +83,7 @@ pub(super) struct ReadAhead {
 
 impl ReadAhead {
     /// Reads the start of a response. Fails if it breaks off there.
-    pub(super) async fn fill(mut answer: PlaneResponse) -> Outcome {
+    pub(super) async fn fill(mut answer: Box<PlaneResponse>) -> Outcome {
         if is_event_stream(answer.response.headers()) {
             return Ok(answer);
         }
@@ -99,7 +99,8 @@ impl ReadAhead {
             Ok(())
         };
         timeout(limits::SAMPLE_READ_FOR, read).await.unwrap_or(Ok(()))?;
-        Ok(PlaneResponse { ahead: Some(Box::new(ahead)), ..answer })
+        answer.ahead = Some(Box::new(ahead));
+        Ok(answer)
     }
 
     fn bytes(&self) -> usize {
@@ -135,7 +136,7 @@ impl PlaneBody {
     }
 
     /// Reads the rest of the response, so that its slot is free only when the plane is done.
-    fn abandon(mut self) {
+    fn abandon(mut self: Box<Self>) {
         self.end_visit();
         let (tasks, time_limit) =
             (self.connection.tasks.clone(), self.backend.settings.response_timeout);
@@ -240,7 +241,7 @@ fn is_reset_by_server(error: &Broken) -> bool {
 
 /// The source of a response body.
 pub(super) enum Source {
-    Plane(PlaneBody),
+    Plane(Box<PlaneBody>),
     Gateway(Full<Bytes>),
 }
 
@@ -252,7 +253,7 @@ impl Source {
         }
     }
 
-    pub(super) const fn take_visit(&mut self) -> Option<Box<Visit>> {
+    pub(super) fn take_visit(&mut self) -> Option<Box<Visit>> {
         match self {
             Self::Plane(plane) => plane.visit.take(),
             Self::Gateway(_) => None,

@@ -27,7 +27,7 @@ pub(super) async fn forward(
     session: &Session,
     backend: &Backend,
     request: &Outgoing,
-) -> Result<(PlaneResponse, Option<Box<Visit>>), Failure> {
+) -> Result<(Box<PlaneResponse>, Option<Box<Visit>>), Failure> {
     for _ in 0..=limits::ROUTE_CHANGES {
         let entry = &link::current(&backend.route).await.ok_or(Failure::NoRoute)?;
         let has_login = request.logs_in || session.logins.has(&backend.route);

@@ -39,7 +39,8 @@ impl Service<Request<Incoming>> for Requests {
     fn call(&self, request: Request<Incoming>) -> Self::Future {
         let busy = self.0.begin();
         let mut request = Outgoing::new(request, &self.0);
-        Box::pin(async move {
+        // `Box::pin` would build the future on the stack, and copy its kilobytes.
+        let handling = Box::write(Box::new_uninit(), async move {
             let session = &busy.0;
             let backend = session.front.backend(&request);
             request.record = Record::begin(session, &backend.route.name, &request);
@@ -50,7 +51,8 @@ impl Service<Request<Incoming>> for Requests {
             let answer = answer(session, backend, &request).await;
             let response = finish(session, backend, &mut request, answer);
             Ok(response.map(|source| ResponseBody::new(source, &mut request, busy)))
-        })
+        });
+        Box::into_pin(handling)
     }
 }
 
@@ -81,7 +83,7 @@ async fn answer(
         Some(backend.route.hold.pass().await.ok_or(Failure::HoldFull)?)
     };
     let (answer, visit) = forward(session, backend, request).await?;
-    let PlaneResponse { mut response, connection, ahead, slot, .. } = answer;
+    let PlaneResponse { mut response, connection, ahead, slot, .. } = *answer;
     let is_grpc = request.kind == Kind::Grpc && grpc::is_grpc(response.headers());
     if is_grpc {
         // The gateway may end the call early.
@@ -93,7 +95,7 @@ async fn answer(
     let has_events = is_event_stream(response.headers());
     let is_stream = has_events || response.status() == StatusCode::SWITCHING_PROTOCOLS;
     Ok(response.map(|body| {
-        Source::Plane(PlaneBody {
+        Source::Plane(Box::new(PlaneBody {
             body,
             version,
             messages,
@@ -106,7 +108,7 @@ async fn answer(
             slot: if is_stream { Slot::default() } else { slot },
             read: 0,
             stalled: None,
-        })
+        }))
     }))
 }
 

@@ -256,13 +256,8 @@ impl Exchange<'_> {
         }
         let is_rate_limited =
             self.visit.as_ref().is_some_and(|it| it.is_rate_limited(status.as_u16()));
-        Ok(PlaneResponse {
-            response,
-            connection,
-            ahead: None,
-            slot: Slot::default(),
-            is_rate_limited,
-        })
+        let (ahead, slot) = (None, Slot::default());
+        Ok(Box::new(PlaneResponse { response, connection, ahead, slot, is_rate_limited }))
     }
 
     fn log_no_response(&self, to: &Destination, why: &str, reused: bool) {
