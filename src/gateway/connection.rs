@@ -150,7 +150,7 @@ async fn open(
             let lane = route.lane(plane);
             let mut tried = Tried::default();
             let mut refused = false;
-            while let Some(to) = Destination::next(&entry, &lane, &mut tried) {
+            while let Some(to) = Destination::next(&entry, lane, &mut tried) {
                 match link::open(shared, route, &to, client).await {
                     Ok(link) => {
                         to.succeeded();

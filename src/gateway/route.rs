@@ -1,7 +1,7 @@
 //! The state of one route that this gateway serves, shared by its connections.
 
-use std::collections::BTreeMap;
-use std::sync::{Arc, Mutex, PoisonError};
+use std::sync::atomic::{AtomicBool, Ordering};
+use std::sync::{Arc, Mutex, OnceLock, PoisonError};
 
 use arc_swap::{ArcSwap, ArcSwapOption};
 use biplane_model::{Epoch, PlaneName, RouteEntry, ServiceName};
@@ -26,11 +26,17 @@ pub(super) struct CarriedRoute {
     pub(super) limit: ArcSwapOption<Limit>,
     /// The paths and queries of the health checks.
     pub(super) check_paths: ArcSwap<Vec<String>>,
-    lanes: Mutex<BTreeMap<PlaneName, Arc<Lane>>>,
+    lanes: Lanes,
     silent: Mutex<Option<SkippedPlane>>,
+    /// Whether `silent` has a plane. Each request asks, and should not need the lock for that.
+    has_silent: AtomicBool,
     /// Rate-limits the log of refused clients, by [`Refusal`].
     throttles: [LogThrottle; Refusal::ALL.len()],
 }
+
+/// A list that only grows, so that requests read it without a lock.
+#[derive(Debug, Default)]
+struct Lanes(OnceLock<(Arc<Lane>, Box<Self>)>);
 
 /// A plane that is skipped because connecting to it timed out.
 #[derive(Debug)]
@@ -69,8 +75,20 @@ impl Refusal {
 impl CarriedRoute {
     pub(super) fn new(name: ServiceName) -> Self {
         let entry = watch::Sender::new(None);
-        let (fault, hold, limit, check_paths, lanes, silent, throttles) = Default::default();
-        let route = Self { name, entry, fault, hold, limit, check_paths, lanes, silent, throttles };
+        let (fault, hold, limit, check_paths, lanes, silent, has_silent, throttles) =
+            Default::default();
+        let route = Self {
+            name,
+            entry,
+            fault,
+            hold,
+            limit,
+            check_paths,
+            lanes,
+            silent,
+            has_silent,
+            throttles,
+        };
         // Initialise the counters, so that a rate includes the first refusal.
         Refusal::ALL.into_iter().for_each(|why| route.count_refused(why, 0));
         route
@@ -84,6 +102,9 @@ impl CarriedRoute {
         epoch: Epoch,
         now: impl FnOnce() -> Instant,
     ) -> bool {
+        if !self.has_silent.load(Ordering::Relaxed) {
+            return false;
+        }
         let mut silent = self.silent.lock().unwrap_or_else(PoisonError::into_inner);
         let known = silent.as_mut().filter(|known| known.plane == *plane && known.epoch == epoch);
         let Some(known) = known else { return false };
@@ -100,6 +121,7 @@ impl CarriedRoute {
         let until = now + limits::SKIP_PLANE_FOR;
         let mut silent = self.silent.lock().unwrap_or_else(PoisonError::into_inner);
         *silent = Some(SkippedPlane { plane: plane.clone(), epoch, until });
+        self.has_silent.store(true, Ordering::Relaxed);
     }
 
     /// Records that `plane` accepted a connection, so that it is not skipped.
@@ -107,19 +129,28 @@ impl CarriedRoute {
         let mut silent = self.silent.lock().unwrap_or_else(PoisonError::into_inner);
         if silent.as_ref().is_some_and(|known| known.plane == *plane) {
             *silent = None;
+            self.has_silent.store(false, Ordering::Relaxed);
         }
     }
 
     /// Returns the traffic statistics (lanes) of the planes that this route has tried to reach.
     pub(super) fn lanes(&self) -> Vec<Arc<Lane>> {
-        self.lanes.lock().unwrap_or_else(PoisonError::into_inner).values().cloned().collect()
+        let links = std::iter::successors(self.lanes.0.get(), |(_, rest)| rest.0.get());
+        let mut lanes: Vec<_> = links.map(|(lane, _)| Arc::clone(lane)).collect();
+        lanes.sort_by(|one, other| one.plane.cmp(&other.plane));
+        lanes
     }
 
     /// Returns the lane to a plane, creating it if needed.
-    pub(super) fn lane(&self, plane: &PlaneName) -> Arc<Lane> {
-        let mut lanes = self.lanes.lock().unwrap_or_else(PoisonError::into_inner);
-        let new = || Arc::new(Lane::new(&self.name, plane));
-        Arc::clone(lanes.entry(plane.clone()).or_insert_with(new))
+    pub(super) fn lane(&self, plane: &PlaneName) -> &Arc<Lane> {
+        let new = || (Arc::new(Lane::new(&self.name, plane)), Box::default());
+        let mut lanes = &self.lanes;
+        loop {
+            match lanes.0.get_or_init(new) {
+                (lane, _) if lane.plane == *plane => return lane,
+                (_, rest) => lanes = rest,
+            }
+        }
     }
 
     /// Makes `entry` the current one.

@@ -80,7 +80,7 @@ pub(super) struct Exchange<'a> {
 /// Counts an attempt exactly once, even if it is dropped.
 struct AttemptCounter<'a> {
     exchange: &'a Exchange<'a>,
-    lane: Arc<Lane>,
+    lane: &'a Lane,
     began: Instant,
     counted: bool,
 }
@@ -147,9 +147,9 @@ impl Exchange<'_> {
         };
         let sent = injected.unwrap_or(began);
         let outcome = match (injected, self.request.upload.as_ref().filter(|_| slot.is_limited())) {
-            (Ok(now), None) => self.on_servers(&count.lane, &slot, now).await,
+            (Ok(now), None) => self.on_servers(lane, &slot, now).await,
             (Ok(now), Some(upload)) => {
-                Box::pin(lend_slot(&slot, upload, self.on_servers(&count.lane, &slot, now))).await
+                Box::pin(lend_slot(&slot, upload, self.on_servers(lane, &slot, now))).await
             }
             (Err(failure), _) => Err(failure),
         };

@@ -20,6 +20,7 @@ use super::handler::Requests;
 use super::local;
 use super::record::Record;
 use super::session::Session;
+use crate::when_woken::WhenWoken;
 use crate::{limits, upstream};
 
 enum State {
@@ -36,7 +37,7 @@ pub(super) struct Http1Connection {
     /// When the connection was last taken from hyper.
     idle_since: Option<Instant>,
     /// Expires when a hot connection is no longer known to be hot.
-    cools: Option<Pin<Box<Sleep>>>,
+    cools: Option<WhenWoken<Pin<Box<Sleep>>>>,
     /// The session's number of requests when that timer was started.
     begun_before: u32,
 }
@@ -81,7 +82,8 @@ impl Http1Connection {
         if io.unread.is_empty()
             && self.idle_since.is_some_and(|since| since.elapsed() < limits::HOT_CONNECTION)
         {
-            self.cools.get_or_insert_with(|| Box::pin(sleep(limits::HOT_CONNECTION)));
+            self.cools
+                .get_or_insert_with(|| WhenWoken::new(Box::pin(sleep(limits::HOT_CONNECTION))));
             self.session.flags.hot.set(true);
             self.begun_before = self.session.requests_begun();
         }
@@ -99,7 +101,7 @@ impl Http1Connection {
     /// Completes when a hot connection has got too few requests to stay hot.
     fn poll_cooled(&mut self, context: &mut Context<'_>) -> Poll<()> {
         while let Some(timer) = &mut self.cools {
-            ready!(timer.as_mut().poll(context));
+            ready!(Pin::new(&mut *timer).poll(context));
             let begun = self.session.requests_begun();
             // The first request of a period may be the one that made the connection hot.
             if !self.session.flags.hot.get() || begun.wrapping_sub(self.begun_before) < 2 {
@@ -108,7 +110,7 @@ impl Http1Connection {
                 return Poll::Ready(());
             }
             self.begun_before = begun;
-            timer.as_mut().reset(Instant::now() + limits::STAYS_HOT);
+            *timer = WhenWoken::new(Box::pin(sleep(limits::STAYS_HOT)));
         }
         Poll::Pending
     }

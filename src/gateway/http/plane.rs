@@ -46,12 +46,7 @@ pub(super) async fn connect(
     });
     let (error, fault) = match tasks.cut.run_until_cancelled(handshake).await {
         Some(Ok(Ok(sender))) => {
-            return Ok(Box::new(Connection {
-                sender,
-                to: to.clone(),
-                tasks,
-                used: Instant::now(),
-            }));
+            return Ok(Connection::new(sender, to.clone(), tasks, Instant::now()));
         }
         Some(Ok(Err(error))) if !tasks.cut.is_cancelled() => (error, ServerFault::Refused),
         Some(Err(late)) => (late.into(), ServerFault::Silent),

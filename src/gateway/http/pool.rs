@@ -2,6 +2,7 @@
 
 use std::collections::BTreeMap;
 use std::ops::{Deref, DerefMut};
+use std::pin::Pin;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
@@ -13,7 +14,7 @@ use hyper::body::Incoming;
 use hyper::client::conn::{TrySendError, http1, http2};
 use hyper::rt::Executor;
 use hyper::{Request, Response};
-use tokio::time::Instant;
+use tokio::time::{Instant, Sleep, sleep_until};
 use tokio_util::sync::CancellationToken;
 use tokio_util::task::TaskTracker;
 
@@ -66,9 +67,23 @@ pub(super) struct Connection {
     pub(super) tasks: Tasks,
     /// When the last response began. The server's keep-alive time has run since then at most.
     pub(super) used: Instant,
+    /// Limits the wait for a response. Postponing a timer needs no lock, unlike starting one.
+    timer: Option<Pin<Box<Sleep>>>,
 }
 
 impl Connection {
+    pub(super) fn new(sender: Sender, to: Destination, tasks: Tasks, used: Instant) -> Box<Self> {
+        Box::new(Self { sender, to, tasks, used, timer: None })
+    }
+
+    /// Returns a future that completes at `deadline`.
+    pub(super) fn timer(&mut self, deadline: Instant) -> Pin<&mut Sleep> {
+        if let Some(timer) = &mut self.timer {
+            timer.as_mut().reset(deadline);
+        }
+        self.timer.get_or_insert_with(|| Box::pin(sleep_until(deadline))).as_mut()
+    }
+
     /// Sends a request. The future yields the head of the response.
     pub(super) fn send(
         &mut self,
@@ -121,12 +136,7 @@ impl Connection {
     fn share(&self) -> Option<Box<Self>> {
         let Sender::Http2(sender, streams) = &self.sender else { return None };
         let sender = Sender::Http2(sender.clone(), Arc::clone(streams));
-        Some(Box::new(Self {
-            sender,
-            to: self.to.clone(),
-            tasks: self.tasks.clone(),
-            used: self.used,
-        }))
+        Some(Self::new(sender, self.to.clone(), self.tasks.clone(), self.used))
     }
 }
 

@@ -9,7 +9,7 @@ use futures_util::FutureExt as _;
 use hyper::body::Incoming;
 use hyper::header::{CONTENT_LENGTH, EXPECT, HeaderValue};
 use hyper::{Request, Response, StatusCode};
-use tokio::time::{Instant, timeout, timeout_at};
+use tokio::time::{Instant, timeout};
 
 use super::abandoned::Outlasting;
 use super::attempt::{Exchange, Outcome, PlaneResponse};
@@ -193,7 +193,7 @@ impl Exchange<'_> {
         } else {
             sent.right_future()
         });
-        let mut error = match self.in_time(sent, began).await? {
+        let mut error = match self.in_time(sent, &mut connection, began).await? {
             Ok(response) => return self.accept(response, connection),
             Err(error) => error,
         };
@@ -277,6 +277,7 @@ impl Exchange<'_> {
     async fn in_time<F: Future + Unpin>(
         &self,
         mut response: F,
+        connection: &mut Connection,
         began: Instant,
     ) -> Result<F::Output, Failure> {
         if self.request.kind == Kind::Grpc && !self.backend.has_own_timeout {
@@ -285,8 +286,10 @@ impl Exchange<'_> {
         let time_limit = self.backend.settings.response_timeout;
         let mut deadline = began + time_limit;
         loop {
-            if let Ok(response) = timeout_at(deadline, &mut response).await {
-                return Ok(response);
+            tokio::select! {
+                biased;
+                response = &mut response => return Ok(response),
+                () = connection.timer(deadline) => {}
             }
             let paused = self.request.upload.as_ref().is_some_and(|it| it.progress().waits);
             let limit = if paused {

@@ -50,7 +50,7 @@ impl Exchange<'_> {
         let Self { session, backend, entry, request, .. } = *self;
         let shared = session.shared();
         let (lane, position) = (backend.route.lane(plane), turn % entry.servers(plane).count());
-        let to = Destination { entry: Arc::clone(entry), lane, position };
+        let to = Destination { entry: Arc::clone(entry), lane: Arc::clone(lane), position };
         let mut copied = request.for_server(session, backend, &to, backend.settings.http2).ok()?;
         let gateway = HeaderValue::try_from(shared.settings.load().name.as_str()).ok()?;
         copied.headers_mut().insert(MARK, gateway);
