@@ -1,6 +1,6 @@
 //! `biplane completions` and `biplane man`: generate shell completions and man pages for packaging.
 
-use std::path::PathBuf;
+use std::path::{Path, PathBuf};
 
 use clap_complete::Shell;
 
@@ -46,13 +46,34 @@ pub(super) fn man(args: &ManArgs) -> Result<Exit, Failure> {
         Failure::failed(what, "name a directory that this user may write to")
     };
     std::fs::create_dir_all(dir).map_err(failed)?;
-    clap_mangen::generate_to(command_line(), dir).map_err(failed)?;
+    let mut command = command_line().disable_help_subcommand(true);
+    // This gives each subcommand its full name, and the global options.
+    command.build();
+    write_pages(&command, dir).map_err(failed)?;
     Ok(Exit::Done)
+}
+
+/// Writes the pages of a command and its subcommands. `clap_mangen::generate_to` would leave the
+/// version out of the latter, which have no `--version`.
+fn write_pages(command: &clap::Command, dir: &Path) -> std::io::Result<()> {
+    let source = concat!("biplane ", env!("CARGO_PKG_VERSION"));
+    clap_mangen::Man::new(command.clone()).source(source).generate_to(dir)?;
+    let mut visible = command.get_subcommands().filter(|subcommand| !subcommand.is_hide_set());
+    visible.try_for_each(|subcommand| write_pages(subcommand, dir))
 }
 
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn page_of_a_subcommand_has_the_version() {
+        let dir = tempfile::tempdir().unwrap();
+        man(&ManArgs { dir: dir.path().to_owned() }).unwrap();
+        let page = std::fs::read_to_string(dir.path().join("biplane-config-check.1")).unwrap();
+        let title = page.lines().find(|line| line.starts_with(".TH")).unwrap();
+        assert!(title.contains(concat!("biplane ", env!("CARGO_PKG_VERSION"))), "{title}");
+    }
 
     #[test]
     fn completions_offer_no_old_or_internal_command() {

@@ -35,6 +35,7 @@ test_build() {
     for chart in unpacked/{usr/,}share/biplane/chart; do
         diff -r "$tree/config/chart" "$chart"
         exits 2 "$chart/first-start"
+        cmp "$tree/config/compose.yaml" "$chart/../compose.yaml"
     done
     rm -r unpacked
 
