@@ -115,7 +115,15 @@ pub(crate) fn tls_fault_of(file: &Path) -> Option<String> {
 fn check(file: &Path, strict: bool) -> (FileReport, String) {
     let name = file.display().to_string();
     let shown_name = printable(&name);
-    match findings_of(file) {
+    let found = findings_of(file);
+    if found.is_err()
+        && let Some(stranger) = file_of_a_process_in(file)
+    {
+        let what = format!("{name} is no directory of cluster files, because it has {stranger}");
+        let next = format!("check its files one by one: `biplane config check {name}/*.toml`");
+        return unchecked(name, Failure::failed(what, next));
+    }
+    match found {
         Ok(Findings { mut warnings, mut notes, lacks_credentials, idle: None }) => {
             if lacks_credentials && strict {
                 warnings.push(NO_CREDENTIALS.to_owned());
@@ -140,21 +148,26 @@ fn check(file: &Path, strict: bool) -> (FileReport, String) {
             let report = FileReport { file: name, faults: list, ..FileReport::default() };
             (report, format!("{faults}\n"))
         }
-        Err(unreadable) => {
-            let failure = Failure::from(unreadable);
-            let words = format!("{failure}\n");
-            let Failure { what, next: write, .. } = failure;
-            let fault = FaultReport {
-                file: None,
-                line: None,
-                column: None,
-                path: String::new(),
-                what,
-                write,
-            };
-            (FileReport { file: name, faults: vec![fault], ..FileReport::default() }, words)
-        }
+        Err(unreadable) => unchecked(name, unreadable.into()),
     }
+}
+
+/// Reports a file whose contents could not be checked at all.
+fn unchecked(name: String, failure: Failure) -> (FileReport, String) {
+    let words = format!("{failure}\n");
+    let Failure { what, next: write, .. } = failure;
+    let fault =
+        FaultReport { file: None, line: None, column: None, path: String::new(), what, write };
+    (FileReport { file: name, faults: vec![fault], ..FileReport::default() }, words)
+}
+
+/// Returns the name of a file in `dir` that belongs to a process or a client, as `init` writes them.
+fn file_of_a_process_in(dir: &Path) -> Option<&'static str> {
+    ["client.toml", "controller.toml", "gateway.toml", "agent.toml"].into_iter().find(|name| {
+        let file = dir.join(name);
+        let kind = read_text(&file).ok().and_then(|text| certain_kind(&file, &text));
+        kind.is_some_and(|kind| kind != "cluster")
+    })
 }
 
 fn of_fault(name: &str, faults: &Faults, fault: &Fault) -> FaultReport {

@@ -105,9 +105,20 @@ pub(crate) fn of_node(file: &Path, text: &str, settings: &NodeSettings) -> Vec<S
     warnings
 }
 
+/// Returns whether a file is known not to exist.
+pub(super) fn is_missing(file: &Path) -> bool {
+    file.try_exists().is_ok_and(|exists| !exists)
+}
+
 fn of_cluster(node: &Path, settings: &NodeSettings) -> Vec<String> {
     let file = &settings.cluster;
     let name = file.display().to_string();
+    if is_missing(file) {
+        return vec![format!(
+            "{name} does not exist, so the controller's data and programs were not checked: copy the cluster file there, \
+             or check this file again after you have installed it"
+        )];
+    }
     let Some((checked, source)) =
         ClusterText::read(file).ok().and_then(|source| Some((source.parse().ok()?, source)))
     else {

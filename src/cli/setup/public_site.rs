@@ -61,7 +61,7 @@ impl fmt::Display for SiteAddress {
 #[derive(Clone, Debug, clap::Args)]
 pub(super) struct SiteOptions {
     /// The major version of PostgreSQL on those hosts
-    #[arg(long, value_name = "VERSION", default_value_t = 15, requires = "public_site")]
+    #[arg(long, value_name = "VERSION", default_value_t = 15, value_parser = major_version, requires = "public_site")]
     postgresql: u16,
     /// Let the gateways get their certificates from Let's Encrypt, whose terms of service you accept with this option. Without it,
     /// they need your own site.crt and site.key
@@ -72,6 +72,10 @@ pub(super) struct SiteOptions {
     active_gateway_only: bool,
     #[command(flatten)]
     application: Application,
+}
+
+fn major_version(text: &str) -> Result<u16, &'static str> {
+    text.parse().map_err(|_| "write only the major version, such as 15")
 }
 
 /// One of the three hosts.

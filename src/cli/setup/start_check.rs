@@ -31,7 +31,7 @@ use biplane_storage::{Identity, check_dir};
 use rustix::fs::{Access, access};
 use rustix::io::Errno;
 
-use super::programs::Source;
+use super::programs::{Source, is_missing};
 use super::{check_files, ignored, tls_files};
 use crate::client::reach;
 
@@ -92,7 +92,7 @@ fn with_files(
     named: &[Named<'_>],
     read: impl FnOnce() -> Vec<String>,
 ) -> Findings {
-    if named.iter().all(|(_, path)| path.try_exists().is_ok_and(|exists| !exists)) {
+    if named.iter().all(|(_, path)| is_missing(path)) {
         return Findings { lacks_credentials: true, ..Findings::default() };
     }
     let unreadable = |(key, path): &Named<'_>| {
@@ -162,7 +162,10 @@ pub(crate) fn of_node(source: &Source<'_>, settings: &NodeSettings) -> Findings 
         }
         endings.extend(cluster.iter().flat_map(|cluster| check_endings(source, cluster)));
         let identity = cluster.as_deref().and_then(|cluster| identity_of(settings, cluster));
-        if let Err(error) = check_dir(&settings.data_dir, identity.as_ref()) {
+        // Without its cluster file, the controller is not installed here, so no disk was lost.
+        if !is_missing(&settings.cluster)
+            && let Err(error) = check_dir(&settings.data_dir, identity.as_ref())
+        {
             found.push(source.warning_at(&["data_dir"], &error.to_string()));
         }
         found

@@ -246,3 +246,13 @@ fn check_names_the_files_that_it_read_and_the_cause_for_one_that_it_skipped() {
         teams.run(&format!("config {command} teams/pay.toml"), 1, &["client.toml"]);
     }
 }
+
+#[test]
+fn files_that_are_not_yet_installed_get_advice_that_fits() {
+    let here = Teams::new();
+    let hosts = "a=192.0.2.10,b=198.51.100.10,c=203.0.113.10";
+    here.run(&format!("init prod --public-site www.example.com --controllers {hosts}"), 0, &[]);
+    here.run("config check prod", 1, &["client.toml", "prod/*.toml"]);
+    let output = here.run("config check prod/a/controller.toml", 0, &["does not exist"]);
+    assert!(!output.contains("lost") && !output.contains("not valid"), "{output}");
+}
