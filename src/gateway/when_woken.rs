@@ -23,26 +23,26 @@ impl Wake for Signal {
     }
 }
 
-/// A future with its own waker.
-pub(super) struct WhenWoken<F> {
-    future: F,
+/// Gives one source of events a waker of its own, and so knows whether polling it is worthwhile.
+pub(super) struct OwnWaker {
     signal: Arc<Signal>,
     /// A copy of the task's waker in `signal`, so that it can be compared without the lock.
     task: Waker,
 }
 
-impl<F> WhenWoken<F> {
-    pub(super) fn new(future: F) -> Self {
+impl OwnWaker {
+    pub(super) fn new() -> Self {
         let signal =
             Signal { woken: AtomicBool::new(true), task: Mutex::new(Waker::noop().clone()) };
-        Self { future, signal: Arc::new(signal), task: Waker::noop().clone() }
+        Self { signal: Arc::new(signal), task: Waker::noop().clone() }
     }
-}
 
-impl<F: Future + Unpin> Future for WhenWoken<F> {
-    type Output = F::Output;
-
-    fn poll(mut self: Pin<&mut Self>, context: &mut Context<'_>) -> Poll<F::Output> {
+    /// Calls `poll`, unless it was pending the last time and has not been woken since.
+    pub(super) fn poll<T>(
+        &mut self,
+        context: &Context<'_>,
+        poll: impl FnOnce(&mut Context<'_>) -> Poll<T>,
+    ) -> Poll<T> {
         if !self.task.will_wake(context.waker()) {
             self.task.clone_from(context.waker());
             self.signal.task.lock().unwrap_or_else(PoisonError::into_inner).clone_from(&self.task);
@@ -51,8 +51,33 @@ impl<F: Future + Unpin> Future for WhenWoken<F> {
         if !(woken.load(Ordering::SeqCst) && woken.swap(false, Ordering::SeqCst)) {
             return Poll::Pending;
         }
-        let waker = Waker::from(Arc::clone(&self.signal));
-        Pin::new(&mut self.future).poll(&mut Context::from_waker(&waker))
+        let polled = poll(&mut Context::from_waker(&Waker::from(Arc::clone(&self.signal))));
+        if polled.is_ready() {
+            // A source that was ready has registered no waker.
+            woken.store(true, Ordering::SeqCst);
+        }
+        polled
+    }
+}
+
+/// A future with its own waker.
+pub(super) struct WhenWoken<F> {
+    future: F,
+    waker: OwnWaker,
+}
+
+impl<F> WhenWoken<F> {
+    pub(super) fn new(future: F) -> Self {
+        Self { future, waker: OwnWaker::new() }
+    }
+}
+
+impl<F: Future + Unpin> Future for WhenWoken<F> {
+    type Output = F::Output;
+
+    fn poll(self: Pin<&mut Self>, context: &mut Context<'_>) -> Poll<F::Output> {
+        let Self { future, waker } = self.get_mut();
+        waker.poll(context, |context| Pin::new(future).poll(context))
     }
 }
 
@@ -61,6 +86,17 @@ mod tests {
     use std::cell::{Cell, RefCell};
 
     use super::*;
+
+    #[test]
+    fn source_that_was_ready_is_polled_again_without_a_wake() {
+        let (mut waker, context) = (OwnWaker::new(), Context::from_waker(Waker::noop()));
+        let mut poll = |result| waker.poll(&context, |_| result);
+        let results = [Poll::Ready(1), Poll::Ready(2), Poll::Pending, Poll::Ready(3)];
+        assert_eq!(
+            results.map(&mut poll),
+            [Poll::Ready(1), Poll::Ready(2), Poll::Pending, Poll::Pending]
+        );
+    }
 
     #[test]
     fn inner_future_is_polled_initially_and_after_each_wake() {

@@ -6,7 +6,6 @@
 use std::sync::{Arc, OnceLock};
 use std::time::Duration;
 
-use biplane_kernel::served::Answer;
 use biplane_model::{PlaneName, RouteEntry, lot};
 use hyper::body::Incoming;
 use hyper::{Response, StatusCode};
@@ -36,6 +35,9 @@ pub(super) struct PlaneResponse {
     pub(super) slot: Slot,
     /// Whether a rate limiter has sent it. A retry would take the client around that.
     pub(super) is_rate_limited: bool,
+    /// Whether it has one of `retry_statuses`, or is a sample without a success. The user's own plane
+    /// may have a better one.
+    pub(super) is_error: bool,
 }
 
 /// How an attempt has ended.
@@ -167,7 +169,7 @@ impl Exchange<'_> {
                 let left = self.session.closed_at.get().and_then(|at| self.patience(began, *at));
                 Some(match left {
                     _ if answer.is_rate_limited => Ending::RateLimited(status),
-                    Some(waited) if !self.is_error(answer) => Ending::GaveUp(waited),
+                    Some(waited) if !answer.is_error => Ending::GaveUp(waited),
                     _ => Ending::Plain(status),
                 })
             }
@@ -175,7 +177,7 @@ impl Exchange<'_> {
         };
         count.finish(ending, now);
         // An error may wait for seconds while another plane is tried.
-        if let Some(answer) = outcome.as_mut().ok().filter(|it| !self.is_error(it)) {
+        if let Some(answer) = outcome.as_mut().ok().filter(|it| !it.is_error) {
             answer.slot = slot;
         }
         if matches!(outcome, Err(Failure::Broken | Failure::Timeout)) {
@@ -250,9 +252,7 @@ impl Exchange<'_> {
     pub(super) fn deserves_retry(&self, outcome: &Outcome) -> bool {
         let Self { backend: Backend { settings, .. }, request, has_login, .. } = self;
         match outcome {
-            Ok(answer) => {
-                self.is_error(answer) && settings.retry && request.is_safe() && !has_login
-            }
+            Ok(answer) => answer.is_error && settings.retry && request.is_safe() && !has_login,
             Err(Failure::Unreachable | Failure::Overloaded | Failure::Shed) => {
                 request.may_be_sent()
             }
@@ -260,16 +260,6 @@ impl Exchange<'_> {
             Err(Failure::Drill) => settings.retry && request.is_safe() && !has_login,
             Err(_) => false,
         }
-    }
-
-    /// Returns whether a response has one of `retry_statuses`, or is a sample without a success. The
-    /// user's own plane may have a better one.
-    pub(super) fn is_error(&self, answer: &PlaneResponse) -> bool {
-        let (status, listed) =
-            (answer.response.status().as_u16(), &self.backend.settings.retry_statuses);
-        (listed.contains(&status) && !answer.is_rate_limited)
-            || (Answer::of_status(status, listed) != Answer::Success
-                && self.is_sample_on(answer.connection.to.plane()))
     }
 
     pub(super) fn is_sample_on(&self, plane: &PlaneName) -> bool {
@@ -292,7 +282,7 @@ impl Exchange<'_> {
         let second = self.on_reachable_server(lane, slot, &mut tried, Instant::now());
         match Box::pin(timeout(time_limit, second)).await {
             Ok(second @ Err(Failure::Moved)) => second,
-            Ok(Ok(second)) if first.is_err() || !self.is_error(&second) => Ok(second),
+            Ok(Ok(second)) if first.is_err() || !second.is_error => Ok(second),
             _ => first,
         }
     }

@@ -82,7 +82,7 @@ async fn on_planes(exchange: &mut Exchange<'_>) -> Outcome {
             Err(_) => return Box::pin(hedge(exchange, attempt, (first, other))).await,
         },
     };
-    let is_error = outcome.as_ref().is_ok_and(|answer| exchange.is_error(answer));
+    let is_error = outcome.as_ref().is_ok_and(|answer| answer.is_error);
     if is_error
         && visit.is_some_and(|visit| visit.plan.control)
         && let Ok(again @ Ok(_)) =

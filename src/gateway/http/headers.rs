@@ -6,6 +6,8 @@ use hyper::header::{
 };
 
 const KEEP_ALIVE: &str = "keep-alive";
+/// The number of names that [`is_hop_by_hop`] knows.
+const HOP_BY_HOP: usize = 6;
 
 /// Returns whether a header is removed even if `Connection` does not name it (RFC 9110, section
 /// 7.6.1).
@@ -55,9 +57,15 @@ pub(super) struct Hop {
 pub(super) fn remove_hop_by_hop(headers: &mut HeaderMap) -> Hop {
     let mut hop = Hop::default();
     let mut named = Vec::new();
-    loop {
-        let Some(name) = headers.keys().find(|name| is_hop_by_hop(name)).cloned() else { break };
+    let mut found = [const { None }; HOP_BY_HOP];
+    for (name, place) in headers.keys().filter(|name| is_hop_by_hop(name)).zip(&mut found) {
+        *place = Some(name.clone());
+    }
+    for name in found.iter_mut().map_while(Option::take) {
         match name {
+            // Most servers send just this.
+            CONNECTION
+                if headers.len() == headers.keys_len() && headers[CONNECTION] == KEEP_ALIVE => {}
             CONNECTION => {
                 for option in items(headers, CONNECTION) {
                     if option.eq_ignore_ascii_case(b"close") {
@@ -120,7 +128,9 @@ pub(super) fn add_upgrade(headers: &mut HeaderMap, protocol: Option<HeaderValue>
 /// agree, if the message has a body.
 pub(super) fn deduplicate_length(headers: &mut HeaderMap) {
     let may_repeat = headers.len() > headers.keys_len()
-        || headers.get(CONTENT_LENGTH).is_some_and(|it| it.as_bytes().contains(&b','));
+        || headers
+            .get(CONTENT_LENGTH)
+            .is_some_and(|it| !it.as_bytes().iter().all(u8::is_ascii_digit));
     if !may_repeat {
         return;
     }

@@ -4,6 +4,7 @@ use std::error::Error as _;
 use std::pin::pin;
 use std::sync::Arc;
 
+use biplane_kernel::served::Answer;
 use biplane_model::PlaneName;
 use futures_util::FutureExt as _;
 use hyper::body::Incoming;
@@ -90,7 +91,7 @@ impl Exchange<'_> {
             Box::pin(self.send_on_new_connection(to, slot, record.as_ref())).await
         };
         match &outcome {
-            Ok(answer) if !self.is_error(answer) => to.succeeded(),
+            Ok(answer) if !answer.is_error => to.succeeded(),
             Ok(_) | Err(Failure::Broken | Failure::Timeout) => to.failed(ServerFault::Request),
             Err(_) => {}
         }
@@ -256,8 +257,12 @@ impl Exchange<'_> {
         }
         let is_rate_limited =
             self.visit.as_ref().is_some_and(|it| it.is_rate_limited(status.as_u16()));
+        let listed = &self.backend.settings.retry_statuses;
+        let is_error = (listed.contains(&status.as_u16()) && !is_rate_limited)
+            || (self.is_sample_on(connection.to.plane())
+                && Answer::of_status(status.as_u16(), listed) != Answer::Success);
         let (ahead, slot) = (None, Slot::default());
-        Ok(Box::new(PlaneResponse { response, connection, ahead, slot, is_rate_limited }))
+        Ok(Box::new(PlaneResponse { response, connection, ahead, slot, is_rate_limited, is_error }))
     }
 
     fn log_no_response(&self, to: &Destination, why: &str, reused: bool) {

@@ -19,6 +19,7 @@ use crate::link::{self, Link, LinkError, Permission};
 use crate::revoke::revoked;
 use crate::route::CarriedRoute;
 use crate::shared::GatewayState;
+use crate::when_woken::OwnWaker;
 use crate::{limits, upstream};
 
 /// A slot under the limit on connections to planes.
@@ -62,6 +63,8 @@ pub(super) struct Socket {
     /// Whether the plane has closed its side, and whether the gateway has.
     ended: (bool, bool),
     broken: bool,
+    /// hyper tries to read six times for each response, and only one of those finds bytes.
+    readable: OwnWaker,
 }
 
 impl Socket {
@@ -87,7 +90,7 @@ impl Socket {
         });
         let tasks = Tasks { cut: held.cut.clone(), tracker: shared.upstreams.tasks.clone() };
         tasks.tracker.spawn(Arc::clone(&held).cut_when_revoked(Arc::clone(route)));
-        Ok((Self { held, ended: (false, false), broken: false }, tasks))
+        Ok((Self { held, ended: (false, false), broken: false, readable: OwnWaker::new() }, tasks))
     }
 
     /// Fails once the lease has ended, which also cuts the connection.
@@ -131,7 +134,11 @@ impl AsyncRead for Socket {
         buffer: &mut ReadBuf<'_>,
     ) -> Poll<io::Result<()>> {
         let room = buffer.remaining();
-        let read = ready!(Pin::new(&mut *self.held.stream()).poll_read(context, buffer));
+        let Self { held, readable, .. } = &mut *self;
+        let read = ready!(
+            readable
+                .poll(context, |context| Pin::new(&mut *held.stream()).poll_read(context, buffer))
+        );
         self.ended.0 |= room > 0 && buffer.remaining() == room;
         if let Err(expired) = self.allowed() {
             buffer.set_filled(buffer.capacity() - room);
