@@ -164,7 +164,7 @@ pub enum Command {
     Undrain(operate::freeze::UndrainArgs),
     /// Switch every group away from a plane, and exclude it as a target
     Evacuate(operate::evacuate::EvacuateArgs),
-    /// Prepare a reboot: empty a site, so that its absence raises no page
+    /// Prepare a reboot: empty a site, so that its absence pages no one
     Work(operate::work::WorkArgs),
     /// Show whether groups could fail over now, and what to do if not
     Ready(inspect::ready::ReadyArgs),

@@ -233,8 +233,8 @@ fn site_is_back_only_when_its_controller_and_a_group_run() {
 
 /// Returns an alarm that has no group, with the fields of its text.
 fn alarm_saying(kind: AlarmKind, subject: &str, text: &Reason) -> AlarmStatus {
-    let reasons = Reasons::of("text", text);
-    AlarmStatus { group: None, reasons, ..alarm(kind, subject, &text.to_string()) }
+    let (subject, reasons) = (subject.to_owned(), Reasons::of("text", text));
+    AlarmStatus { subject, group: None, reasons, ..alarm(kind, "any", &text.to_string()) }
 }
 
 #[test]

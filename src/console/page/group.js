@@ -154,7 +154,8 @@ export function groupView(name) {
   const closed = explained.data?.group.lease && !explained.data.group.lease.plane && running.length === 0;
   return [
     heading(row.comparison && !row.unhealthy ? unusual(row) : condition(row), [
-      `${(row.mode === "observe" || row.readiness?.ready !== false) && MODES[row.mode] || ""} Its route has epoch ${row.epoch}. `, row.frozen != null && `${stop(frozenWords(row))} `,
+      `${(row.mode === "observe" || row.readiness?.ready !== false) && MODES[row.mode] || ""} Its route has epoch ${row.epoch}. `,
+      row.frozen != null && `${stop(frozenWords(row))} `,
       row.unhealthy || row.decision !== "stay" ? !ask && ["Why it has not moved: ", prose(stop(row.because))]
         : row.split && ["Split: ", prose(stop(row.because))],
     ]),

@@ -155,8 +155,10 @@ impl DatabaseStory {
     /// Stalls replication, and then kills all that runs at the primary's site. Returns the time at
     /// which the trouble began.
     async fn lose_site(&mut self) -> Result<(Duration, String), String> {
-        let primary = self.server(WEST).await?;
-        let sender = Pid::from_raw(primary.wal_sender().await?).ok_or("no standby streams")?;
+        // A standby that has just connected still catches up.
+        let streams = async |story: &Self| story.server(WEST).await?.wal_sender().await;
+        let sender = self.until("east to stream", streams).await?;
+        let sender = Pid::from_raw(sender).ok_or("no standby streams")?;
         let since = self.writer.now();
         kill_process(sender, Signal::STOP).map_err(|it| format!("cannot stall the WAL: {it}"))?;
         tokio::time::sleep(STALL).await;

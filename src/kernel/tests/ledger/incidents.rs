@@ -6,10 +6,14 @@ use super::golden::golden;
 use super::*;
 
 fn book() -> TestLedger {
+    book_with(asking())
+}
+
+fn book_with(cluster: Cluster) -> TestLedger {
     let mut book = TestLedger::empty();
     book.log(vec![
         Command::Raise { ruleset: ARBITER_SINCE },
-        Command::Configure(Box::new(asking())),
+        Command::Configure(Box::new(cluster)),
     ]);
     book.pass(secs(60));
     book.all_report("web=uu imap=uu");
@@ -79,9 +83,9 @@ fn cure_ends_an_exclusion_only_while_that_would_help() {
 
 #[test]
 fn cure_of_an_observed_group_is_the_most_careful_switch() {
-    let (mut book, mut observed) = (book(), asking());
+    let mut observed = asking();
     observed.groups.values_mut().for_each(|it| it.policy.mode = Mode::Observe);
-    book.log(vec![Command::Configure(Box::new(observed))]);
+    let mut book = book_with(observed);
     book.all_report("web=du imap=uu");
     let cure = book.ledger.cure(&group("shop")).map(|it| it.arguments().join(" "));
     assert_eq!(cure.as_deref(), Some("biplane switch shop --to west"));
