@@ -95,8 +95,12 @@ mod tests {
 
     #[test]
     fn every_kind_is_recognised_in_its_legacy_sentence_and_in_no_other() {
-        // No older controller knows these two, so none sends their sentences.
-        let new = [ReasonKind::ApplicationBroken, ReasonKind::ApplicationNotStarted];
+        // No older controller knows these, so none sends their sentences.
+        let new = [
+            ReasonKind::ApplicationBroken,
+            ReasonKind::ApplicationNotStarted,
+            ReasonKind::WorkLasts,
+        ];
         for kind in ReasonKind::ALL.into_iter().filter(|it| !new.contains(it)) {
             let fields = catalogue::find(kind.as_str()).unwrap().fields.iter();
             let fields = fields.map(|name| ((*name).into(), Reason::from(format!("<{name}>"))));
