@@ -21,7 +21,8 @@ pub(crate) fn explain_by_work(cx: &Context, survey: &Survey<'_>, all: &mut Condi
         let work = cx.ledger.announced_work(site, cx.wall_now());
         let mut away: Vec<Reason> = Vec::new();
         all.0.retain(|(kind, subject), condition| {
-            let is_absence = site_of_absence(survey, condition) == Some(site);
+            let is_absence = site_of_absence(survey, condition) == Some(site)
+                || site_of_failing_receiver(survey, condition).as_ref() == Some(site);
             away.extend(is_absence.then(|| format!("{} of {subject}", kind.as_str()).into()));
             !(is_absence || (work.is_some() && is_missing_standby(survey, condition, site)))
         });
@@ -71,6 +72,13 @@ fn site_of_absence<'a>(survey: &'a Survey<'_>, condition: &Condition) -> Option<
         ),
         _ => None,
     }
+}
+
+fn site_of_failing_receiver(survey: &Survey<'_>, condition: &Condition) -> Option<SiteName> {
+    if condition.kind != AlarmKind::Notify {
+        return None;
+    }
+    survey.site_of_receiver(survey.config.notify.get(condition.subject.as_str())?)
 }
 
 fn is_about_agent_on(ledger: &Ledger, condition: &Condition, plane: &PlaneName) -> bool {

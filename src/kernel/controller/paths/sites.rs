@@ -202,7 +202,7 @@ impl Survey<'_> {
         there.filter_map(|host| host.parse().ok())
     }
 
-    pub(super) fn site_of_receiver(&self, receiver: &Notify) -> Option<SiteName> {
+    pub(crate) fn site_of_receiver(&self, receiver: &Notify) -> Option<SiteName> {
         receiver.site.clone().or_else(|| self.site_of_host(&receiver_host(receiver)?))
     }
 
