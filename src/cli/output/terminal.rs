@@ -131,7 +131,8 @@ fn words(text: &str, columns: usize) -> Vec<String> {
         let closing = toggles(first).then(|| others.iter().position(toggles)).flatten();
         let has_unit =
             first.ends_with(|it: char| it.is_ascii_digit()) && others.first().is_some_and(is_unit);
-        let (span, after) = rest.split_at(closing.map_or(1 + usize::from(has_unit), |at| at + 2));
+        let (span, after) =
+            rest.split_at(closing.map_or_else(|| 1 + usize::from(has_unit), |at| at + 2));
         let whole = span.join(" ");
         if whole.width() <= columns {
             words.push(whole);
