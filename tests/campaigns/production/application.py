@@ -10,6 +10,7 @@ import time
 from dataclasses import dataclass
 from pathlib import Path
 
+import long_run
 import stores
 from application_users import GiteaUsers, WikiUsers
 from deployment import NAME, guide_blocks
@@ -198,6 +199,8 @@ def prove(deployment, name, moves, words):
     if words[:1] == ["files"]:
         stores.measure_tree(deployment, users, int(words[1]))
         return True
+    if words[:1] == ["long"]:
+        return long_run.prove(deployment, users, int(*words[1:] or [7200]))
     planned_moves(deployment, users, moves)
     restarts(deployment, application)
     site_loss(deployment, users)

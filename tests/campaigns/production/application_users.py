@@ -16,7 +16,6 @@ from pyharness.steps import Failed, require
 
 SITE = f"https://{NAME}"
 PASSWORD = "a-long-test-password"
-PAUSE = 1
 
 
 @dataclass(frozen=True)
@@ -49,6 +48,8 @@ class Users:
         self.dir.mkdir()
         # Longer than a gateway holds a request.
         self.patience = 70
+        # Seconds between two acts of a user.
+        self.pause = 1
         self.writes, self.errors, self.longest_wait = [], [], 0
         self.are_acting = threading.Event()
         self.locks = [threading.Lock() for _ in self.ACTS]
@@ -67,7 +68,7 @@ class Users:
                     self.longest_wait = max(self.longest_wait, time.time() - began)
                 except (Failed, KeyError, ValueError) as error:
                     self.errors.append(f"{time.strftime('%T')} {name}: {error!s:.300}")
-            time.sleep(PAUSE)
+            time.sleep(self.pause)
 
     def rest(self):
         self.are_acting.clear()

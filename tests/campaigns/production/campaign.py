@@ -9,6 +9,7 @@ import time
 from pathlib import Path
 
 import application
+import long_run
 import moving_address
 import on_call
 import partial
@@ -104,6 +105,8 @@ def run_deployment(options):
     try:
         with Deployment(directory, options.binary) as deployment:
             try:
+                if options.names[:1] == ["long"]:
+                    deployment.certificate_seconds = long_run.CERTIFICATE_SECONDS
                 if options.part in application.APPLICATIONS:
                     took = application.install(deployment, application.APPLICATIONS[options.part])
                 else:

@@ -44,6 +44,9 @@ def guide_steps(guide):
 
 
 class Deployment(Hosts):
+    # The lifetime of the certificates for users. With 0, it is Pebble's default.
+    certificate_seconds = 0
+
     def install(self, init_options="", variant=STATELESS, before_agents=""):
         """Runs the whole guide, with the variant's steps in the place of its own. Returns the seconds that it took."""
         for name in SITE_OF:
@@ -92,6 +95,7 @@ class Deployment(Hosts):
         extensions = f"-addext subjectAltName=IP:{host} -addext basicConstraints=CA:FALSE"
         self.shell(f"{new_key} -subj /CN=pebble {extensions} -CA pebble-ca.crt -CAkey pebble-ca.key -keyout pebble.key -out pebble.crt")
         settings = {"listenAddress": f"{host}:14000", "managementListenAddress": f"{host}:15000", "httpPort": 80, "tlsPort": 443}
+        settings["certificateValidityPeriod"] = self.certificate_seconds
         (self.dir / "pebble.json").write_text(json.dumps({"pebble": settings | {"certificate": "pebble.crt", "privateKey": "pebble.key"}}))
         self.start("pebble", "env", "-i", "PEBBLE_VA_NOSLEEP=1", shutil.which("pebble"), "-config", "pebble.json")
         until("Pebble", lambda: self.shell(f"curl -fsS --cacert pebble-ca.crt -o web-ca.crt https://{host}:15000/roots/0; echo served"))

@@ -22,7 +22,8 @@ APT_GET = """#!/bin/sh -e
 [ "$1" = install ] || exit 0
 for package; do
     case $package in
-        *.deb) id biplane >/dev/null 2>&1 || useradd --system --user-group --no-create-home --shell /usr/sbin/nologin biplane ;;
+        *.deb) id biplane >/dev/null 2>&1 || useradd --system --user-group --no-create-home --shell /usr/sbin/nologin biplane
+            install -d -m 700 -o biplane -g biplane /var/backups/biplane ;;
         postgresql) systemctl enable postgresql && systemctl start postgresql@15-main ;;
         nginx | prometheus-alertmanager) systemctl enable --now "$package" ;;
     esac

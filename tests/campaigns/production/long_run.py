@@ -1,0 +1,133 @@
+"""Keeps a real application running for hours. What Biplane uses must level off, and nobody may be paged.
+
+The limits on history are fixed, so a second group moves and drills without a pause until they are reached.
+"""
+
+import collections
+import itertools
+import time
+
+from hosts import ADDRESS, SITE_OF
+from on_call import Pager
+from pyharness.clients import in_background
+from pyharness.steps import Failed, require
+
+# The authority's certificates last so many seconds, so the gateways renew theirs every 10 minutes.
+CERTIFICATE_SECONDS = 900
+KEPT_SWITCHOVERS = 1_000
+UNITS = {"biplane-node": "/var/lib/biplane /var/backups/biplane", "biplane-gateway": "/var/lib/biplane-gateway/", "biplane-database-agent": "/var/lib/biplane-agent/"}
+# A figure has levelled off if its peak in the last quarter exceeds that of the quarter before by at most a tenth, and this much.
+SLACK = {"memory, kB": 2_048, "disk, kB": 1_024, "open files": 10, "log, bytes a sample": 20_000}
+
+MORE_CLUSTER = f"""
+[groups.app.drill]
+at = "*/10 * * * *"
+stay = "10s"
+
+[services.spare]
+endpoints = {{ east = "{ADDRESS['east']}:7400", west = "{ADDRESS['west']}:7400" }}
+checks.port.kind = "tcp"
+
+[groups.spare]
+services = ["spare"]
+cooldown = "1s"
+
+[zones."gslb.example.com".names."spare.gslb.example.com"]
+group = "spare"
+east = ["{ADDRESS['east']}"]
+west = ["{ADDRESS['west']}"]
+"""
+MORE_CONTROLLER = r"""sed -i '1i journal_mib = 2' /etc/biplane/controller.toml
+printf '%s\n' [backup] 'directory = "/var/backups/biplane"' 'interval = "1m"' 'keep = 3' >> /etc/biplane/controller.toml"""
+
+
+class Chores:
+    """Repeats what operators do, and counts it."""
+
+    def __init__(self, deployment, end):
+        self.deployment, self.end = deployment, end
+        self.done, self.errors = collections.Counter(), []
+        self.cooldowns = itertools.count(2)
+        pauses = {self.move_spare_group: 0, self.change_configuration: 45, self.renew_controllers: 600}
+        self.threads = [in_background(self.repeat, chore, pause) for chore, pause in pauses.items()]
+
+    def repeat(self, chore, pause):
+        while time.time() + pause < self.end:
+            time.sleep(pause)
+            try:
+                chore()
+                self.done[chore.__name__] += 1
+            except Failed as error:
+                self.errors.append(f"{time.strftime('%T')} {error!s:.400}")
+                time.sleep(5)
+
+    def move_spare_group(self):
+        self.deployment.biplane("switch spare")
+        for _ in range(2):
+            self.deployment.biplane("drill start spare --kind dry-run")
+
+    def change_configuration(self):
+        self.deployment.shell(f"""sed -i 's/^cooldown = .*/cooldown = "{next(self.cooldowns)}s"/' prod/cluster.toml""")
+        self.deployment.biplane("config apply prod/cluster.toml --yes")
+
+    def renew_controllers(self):
+        self.deployment.biplane("certificate renew --authority prod")
+        for name, site in SITE_OF.items():
+            for file in "member.crt", "member.key":
+                self.deployment.put(site, self.deployment.dir / "prod" / name / file, "/root")
+            self.deployment.on(site, "cp member.crt member.key /etc/biplane/; rm member.key")
+
+
+def sample(deployment, logged):
+    """Yields each process and figure with its value. `logged` has the size of each log at the last sample."""
+    for site, (unit, directories) in itertools.product(SITE_OF.values(), UNITS.items()):
+        if site == "third" and unit != "biplane-node":
+            continue
+        script = f"""pid=$(systemctl show --value -p MainPID {unit}); awk '/^RssAnon/ {{ print $2 }}' /proc/$pid/status
+            du -skc {directories} 2>/dev/null | awk 'END {{ print $1 }}'; ls /proc/$pid/fd | wc -l; journalctl -o cat -u {unit} | wc -c"""
+        *values, log = map(int, deployment.on(site, script).split())
+        process = f"{unit} at {site}"
+        yield from zip(((process, figure) for figure in SLACK), [*values, log - logged.get(process, log)])
+        logged[process] = log
+
+
+def levels_off(samples):
+    """Prints the peak of each figure in each quarter of the run, and returns whether none still grows."""
+    growing = []
+    for (process, figure), values in samples.items():
+        peaks = [max(values[len(values) * n // 4 : len(values) * (n + 1) // 4]) for n in range(4)]
+        growing.append(peaks[3] > 1.1 * peaks[2] + SLACK[figure])
+        print(f"{'FAILED' if growing[-1] else 'ok':6} {process:32} {figure:20}" + "".join(f"{peak:10,}" for peak in peaks))
+    return not any(growing)
+
+
+def prove(deployment, users, seconds):
+    for site in SITE_OF.values():
+        deployment.on(site, MORE_CONTROLLER)
+    with open(deployment.dir / "prod/cluster.toml", "a") as file:
+        file.write(MORE_CLUSTER)
+    # This restarts the controllers, and applies the cluster file.
+    pager = Pager(deployment)
+    deployment.settle()
+    # Gitea slows down with thousands of branches.
+    users.pause = 5
+    users.are_acting.set()
+    began, samples, logged, serials, drills = time.time(), collections.defaultdict(list), {}, set(), set()
+    chores = Chores(deployment, began + seconds)
+    while time.time() < began + seconds:
+        for key, value in sample(deployment, logged):
+            samples[key].append(value)
+        serials.add(deployment.shell(f"openssl s_client -connect {ADDRESS['east']}:443 </dev/null 2>/dev/null | openssl x509 -noout -serial"))
+        drills |= {it["id"] for it in deployment.get("/v1/switchovers") if it["group"] == "app"}
+        time.sleep(30)
+    for thread in chores.threads:
+        thread.join()
+    users.rest()
+    missing = users.missing()
+    print(f"       {len(users.writes)} acts of users, {len(drills)} moves of the application, {len(serials) - 1} renewals by ACME; {dict(chores.done)}")
+    passed = levels_off(samples) & pager.judge(began, [0], f"{seconds} seconds")
+    require(not users.errors and not missing, f"{len(users.errors)} acts failed: {users.errors[:8]}; missing: {missing[:8]}")
+    require(not chores.errors, f"{len(chores.errors)} commands failed: {chores.errors[:8]}")
+    require(len(serials) > 1 and len(drills) > 2, "the run was too short for a renewal and a scheduled drill")
+    require(chores.done["move_spare_group"] > 2 * KEPT_SWITCHOVERS, "the history must be full after half of the run: make it longer")
+    return passed
