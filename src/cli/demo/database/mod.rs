@@ -156,7 +156,7 @@ impl DatabaseStory {
     /// which the trouble began.
     async fn lose_site(&mut self) -> Result<(Duration, String), String> {
         // A standby that has just connected still catches up.
-        let streams = async |story: &Self| story.server(WEST).await?.wal_sender().await;
+        let streams = async |story: &mut Self| story.server(WEST).await?.wal_sender().await;
         let sender = self.until("east to stream", streams).await?;
         let sender = Pid::from_raw(sender).ok_or("no standby streams")?;
         let since = self.writer.now();
