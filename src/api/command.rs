@@ -314,21 +314,28 @@ fn freeze(groups: Vec<GroupName>, body: FreezeBody) -> Result<Action, Problem> {
     Ok(Action::Freeze { groups, on, reason: reason(why)?, for_ms, abort })
 }
 
-/// Validates the duration of a freeze or an exclusion: above zero, and at most a year.
+/// Validates the duration of something that is switched `on`, or off.
 fn span(on: bool, for_ms: Option<u64>) -> Result<Option<u64>, Problem> {
-    match for_ms {
-        Some(_) if !on => Err(Problem::new(
+    if for_ms.is_some() && !on {
+        return Err(Problem::new(
             ProblemKind::Unprocessable,
             "`for_ms` cannot be used when something is ended",
             "leave `for_ms` out",
-        )),
-        Some(ms) if ms == 0 || ms > SPAN_MAX_MS => Err(Problem::new(
+        ));
+    }
+    for_ms.map(valid_span).transpose()
+}
+
+/// Accepts a duration above zero, and of at most a year.
+fn valid_span(ms: u64) -> Result<u64, Problem> {
+    if ms == 0 || ms > SPAN_MAX_MS {
+        return Err(Problem::new(
             ProblemKind::Unprocessable,
             format!("`for_ms` is {ms}: it must be from 1 to {SPAN_MAX_MS}, a year"),
             "leave it out for no time limit",
-        )),
-        for_ms => Ok(for_ms),
+        ));
     }
+    Ok(ms)
 }
 
 /// `POST /v1/planes/{name}/drain`.
@@ -355,7 +362,8 @@ pub(super) async fn work(
     let WorkBody { for_ms, reason: why } = payload.json(BODY_BYTES).await?;
     let site = biplane_model::SiteName::new(&name)
         .map_err(|_| super::read::no_such("site", &name, "/v1/status"))?;
-    let action = Action::Work { site, for_ms: span(true, for_ms)?, reason: reason(why)? };
+    let action =
+        Action::Work { site, for_ms: for_ms.map(valid_span).transpose()?, reason: reason(why)? };
     command(&state, &principal, action).await
 }
 

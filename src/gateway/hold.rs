@@ -105,11 +105,11 @@ impl Hold {
         let [after, longest] =
             [after_ms, for_ms].map(|ms| Duration::from_millis(ms).min(USERS_HELD_FOR_RESTART));
         tokio::spawn(async move {
-            let mut usual = 0;
+            let mut usually_running = 0;
             let holding = async {
                 sleep(after).await;
                 this.queue.store(Some(Arc::clone(&queue)));
-                usual = this.running();
+                usually_running = this.running();
                 if is_database {
                     this.is_stopping.send_replace(true);
                     sleep(limits::SESSION_IDLE).await;
@@ -118,9 +118,11 @@ impl Hold {
                 on_drained();
                 std::future::pending::<()>().await;
             };
+            // The gateway has its own time limit, so users are released even if no controller
+            // answers.
             let _ = timeout(after + longest, ended.run_until_cancelled(holding)).await;
             this.is_stopping.send_replace(false);
-            this.release(&queue, usual).await;
+            this.release(&queue, usually_running).await;
         });
     }
 
@@ -141,6 +143,7 @@ impl Hold {
     pub(super) async fn idle_before_stop(&self, activity: &Activity) {
         let mut is_stopping = self.is_stopping.subscribe();
         while is_stopping.wait_for(|it| *it).await.is_ok() {
+            // The move waits for this connection as for a running request.
             let _counted = Arc::clone(&self.running);
             while *is_stopping.borrow() {
                 if activity.stays_idle().await && *is_stopping.borrow() {
@@ -176,9 +179,9 @@ impl Hold {
 
     /// Lets only a few run at a time, and more only while the queue does not shrink. The application
     /// has lost its database connections, and would open one for each request of a burst.
-    async fn release(&self, queue: &Arc<Semaphore>, usual: usize) {
+    async fn release(&self, queue: &Arc<Semaphore>, usually_running: usize) {
         let (mut waiting, end) = (self.waiting(), Instant::now() + limits::RELEASE_WITHIN);
-        let mut at_a_time = limits::RELEASED_AT_FIRST.max(2 * usual).max(waiting / 16);
+        let mut at_a_time = limits::RELEASED_AT_FIRST.max(2 * usually_running).max(waiting / 16);
         queue.add_permits(at_a_time);
         while queue.available_permits() == 0 && Instant::now() < end {
             sleep(limits::RELEASE_STEP).await;
@@ -188,6 +191,7 @@ impl Hold {
                 at_a_time += more;
             }
         }
+        // A newer hold may have installed its queue meanwhile, and keeps it.
         self.queue.rcu(|current| current.clone().filter(|it| !Arc::ptr_eq(it, queue)));
         queue.close();
     }

@@ -37,7 +37,7 @@ use crate::config::{AgentFile, AgentSettings};
 use database::{Extent, LeaseRecords, PeerAsker};
 pub use database::{PreflightError, preflight, preflight_file};
 use disk::DiskWatch;
-use group::Groups;
+use group::{Groups, PlannedStop};
 use guard::GuardKeeper;
 pub use guard::{GuardCommand, run_guard, run_guard_of};
 use hooks::{HookOrder, HookRunner};
@@ -567,6 +567,7 @@ impl RunningAgent {
         self.kills.insert(group.clone(), kill.clone());
         let parts = self.held.groups.get(&group).cloned();
         let is_stopped = locked(&self.machine).are_processes_stopped(&group);
+        let planned_stop = if is_stopped { PlannedStop::Done } else { PlannedStop::NotDone };
         let extent =
             if locked(&self.machine).is_revoked(&group) { Extent::Site } else { Extent::OwnServer };
         let name = group.clone();
@@ -579,7 +580,7 @@ impl RunningAgent {
         self.tasks.spawn(async move {
             let order = HookOrder { group, hook, epoch, reason, by };
             let well = match parts {
-                Some(parts) => parts.run(order, extent, is_stopped, kill).await,
+                Some(parts) => parts.run(order, extent, planned_stop, kill).await,
                 None => false,
             };
             // A service counts as stopped only once the packet-filter fence blocks its traffic.
@@ -648,7 +649,7 @@ async fn fence_all(settings: &AgentSettings, groups: &Groups) {
         let by = Clock.now() + settings.first_fence;
         let order = HookOrder { group: group.clone(), hook, epoch: None, reason, by };
         let kill = CancellationToken::new();
-        let fence = parts.run(order, Extent::OwnServer, false, kill.clone());
+        let fence = parts.run(order, Extent::OwnServer, PlannedStop::NotDone, kill.clone());
         within(settings.first_fence, &kill, fence).await;
     }
 }

@@ -99,7 +99,7 @@ fn site_named<'a>(status: &'a Status, place: &str) -> Result<&'a SiteName, Failu
 
 /// Waits until the work explains no alarm, because each would page as soon as the work ends.
 async fn until_back(reach: &Reach, site: &SiteName, json: bool) -> Result<(), Failure> {
-    let (deadline, mut has_told) = (Instant::now() + RETURN_WITHIN, json);
+    let (deadline, mut has_printed) = (Instant::now() + RETURN_WITHIN, json);
     loop {
         let alarms: Vec<AlarmStatus> = reach.client.get_json("/v1/alarms").await?;
         let mut alarms = alarms.into_iter();
@@ -117,7 +117,7 @@ async fn until_back(reach: &Reach, site: &SiteName, json: bool) -> Result<(), Fa
                 "`biplane status` shows what is missing; then repeat the command",
             ));
         }
-        if !std::mem::replace(&mut has_told, true) {
+        if !std::mem::replace(&mut has_printed, true) {
             print(&format!("waiting until site {site} is back\n"));
         }
         sleep(Duration::from_secs(1)).await;

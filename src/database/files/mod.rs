@@ -45,7 +45,7 @@ const INSPECT_EVERY: Duration = Duration::from_secs(1);
 
 /// A store's settings and lease, from the controllers' lease table.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Standing {
+pub struct StoreEntry {
     pub own: Address,
     pub other: Address,
     pub max_loss: MaxLoss,
@@ -119,7 +119,7 @@ pub struct Files {
     /// Held while the record changes.
     changing: Mutex<()>,
     live: Mutex<Live>,
-    standing: watch::Sender<Option<Standing>>,
+    entry: watch::Sender<Option<StoreEntry>>,
     /// Begins a new copy at once.
     hurry: Notify,
 }
@@ -162,14 +162,13 @@ impl Files {
             directory,
             changing: Mutex::default(),
             live: Mutex::default(),
-            standing: watch::Sender::default(),
+            entry: watch::Sender::default(),
             hurry: Notify::new(),
         })
     }
 
-    pub fn set_standing(&self, standing: Option<Standing>) {
-        self.standing
-            .send_if_modified(|known| std::mem::replace(known, standing.clone()) != standing);
+    pub fn set_entry(&self, entry: Option<StoreEntry>) {
+        self.entry.send_if_modified(|known| std::mem::replace(known, entry.clone()) != entry);
     }
 
     /// Sends and receives copies, until the future is dropped. Only the agent runs this, and not its guard.
@@ -299,7 +298,7 @@ impl Files {
 
     /// Returns whether a former source has changed files since its last copy, and must ask before it sets them aside.
     async fn waits_for_permission(&self, record: &Record) -> Result<bool, EngineError> {
-        let rejoins = self.standing.borrow().as_ref().is_some_and(|it| it.rejoins);
+        let rejoins = self.entry.borrow().as_ref().is_some_and(|it| it.rejoins);
         let Some(id) = record.source.as_ref().map(|it| record.fork_id(it)).filter(|_| !rejoins)
         else {
             return Ok(false);
@@ -354,7 +353,7 @@ impl Files {
                 "run `biplane files list agent.toml` there",
             ));
         }
-        let limit = self.standing.borrow().as_ref().map(|it| it.max_loss.span());
+        let limit = self.entry.borrow().as_ref().map(|it| it.max_loss.span());
         if live.writes == Writes::Open
             && live.copy_time.zip(limit).is_some_and(|(took, limit)| took * 4 > limit)
         {
@@ -391,18 +390,20 @@ impl Engine for Files {
             Ok(record) => record,
             Err(error) => return DatabaseState { note: Some(error.0), ..DatabaseState::default() },
         };
-        let standing = self.standing.borrow().clone();
+        let entry = self.entry.borrow().clone();
         let complete = record.complete(&self.settings.names());
         self.live(|live| {
-            let is_active = standing.as_ref().is_some_and(|it| it.is_active);
+            let is_active = entry.as_ref().is_some_and(|it| it.is_active);
             let (role, position) = match (&record.source, live.writes) {
                 (Some(source), Writes::Open) => (DatabaseRole::Primary, Some(source.next)),
                 (Some(_), Writes::Closed(_)) if live.is_forked => (DatabaseRole::Forked, None),
                 (Some(_), Writes::Closed(last)) => (DatabaseRole::Stopped, Some(last)),
+                // Before the first copy, only the lease says which host has the real files.
                 (None, Writes::Open) if record.history.is_empty() && is_active => {
                     (DatabaseRole::Primary, None)
                 }
                 (None, _) if record.history.is_empty() => (DatabaseRole::Stopped, None),
+                // A part of a copy, or a directory without its marker, must not be promoted.
                 (None, _) if complete.is_none() || live.unmarked.is_some() => {
                     (DatabaseRole::Rejoining, None)
                 }
@@ -420,7 +421,7 @@ impl Engine for Files {
                 }),
             };
             let is_recent =
-                |(at, limit): (Instant, &Standing)| at.elapsed() < limit.max_loss.span();
+                |(at, limit): (Instant, &StoreEntry)| at.elapsed() < limit.max_loss.span();
             let note = match role {
                 DatabaseRole::Rejoining => Some("its first copy is not complete".to_owned()),
                 _ if live.is_following => None,
@@ -432,7 +433,7 @@ impl Engine for Files {
                 position,
                 streaming: role == DatabaseRole::Standby
                     && live.is_following
-                    && live.last_copy.zip(standing.as_ref()).is_some_and(is_recent),
+                    && live.last_copy.zip(entry.as_ref()).is_some_and(is_recent),
                 fork,
                 note,
                 concerns: self.concerns(live),
@@ -456,7 +457,12 @@ impl Engine for Files {
     }
 
     async fn activate(&self, _: &Topology) -> Result<(), EngineError> {
-        self.live(|it| (it.is_following, it.is_forked, it.failure) = (false, false, None));
+        self.live(|live| {
+            live.is_following = false;
+            live.is_forked = false;
+            live.failure = None;
+        });
+        // No copy from the former source may still write when the application starts.
         self.interrupt().await;
         self.change_record(Self::take_over).await?;
         self.live(|it| (it.writes, it.emptied) = (Writes::Open, BTreeSet::new()));
@@ -474,7 +480,7 @@ impl Engine for Files {
             (live.is_following, live.permitted) = (true, discard.map(str::to_owned));
             live.is_forked &= id.is_some()
                 && live.permitted != id
-                && self.standing.borrow().as_ref().is_none_or(|it| !it.rejoins);
+                && self.entry.borrow().as_ref().is_none_or(|it| !it.rejoins);
             if live.is_forked {
                 Err(EngineError("this host has files of its own".to_owned()))
             } else {

@@ -41,7 +41,7 @@ async fn listen(own: &Address) -> io::Result<TcpListener> {
 impl Files {
     /// Runs until the future is dropped.
     pub(super) async fn keep_listening(self: &Arc<Self>) {
-        let (mut changes, mut connections) = (self.standing.subscribe(), JoinSet::new());
+        let (mut changes, mut connections) = (self.entry.subscribe(), JoinSet::new());
         loop {
             let Ok(Some(own)) = changes
                 .wait_for(Option::is_some)
@@ -143,6 +143,8 @@ impl Files {
         slot.interruptions.send_replace(());
         let mut interruptions = slot.interruptions.subscribe();
         let mut known = slot.shared.lock().await;
+        // `known` stays empty if this fails or is interrupted, so the next copy surveys the
+        // directory.
         let mut shared = match self.admit(&incoming, known.take()).await {
             Ok(shared) => shared,
             Err(error) => return Ok(Err(error.0)),
@@ -152,6 +154,7 @@ impl Files {
         let received =
             receive(stream, &tree, Mode::Mirror, &incoming.features, &mut interruptions).await;
         let is_complete = matches!(received, Ok(Ok(())));
+        // Also after a broken transfer: rsync may have displaced files that only this host had.
         let settle = blocking(move || {
             let settled = tree.settle(&mut shared)?;
             if is_complete && (settled.has_changed || is_partly_known) {
@@ -209,7 +212,7 @@ impl Files {
             (self.trees[incoming.place].clone(), self.record().unwrap_or_default());
         let is_fresh = record.history.is_empty();
         let is_standby = self.live(|it| it.is_following && (is_fresh || it.writes != Writes::Open));
-        if !is_standby || self.standing.borrow().as_ref().is_none_or(|it| it.is_active) {
+        if !is_standby || self.entry.borrow().as_ref().is_none_or(|it| it.is_active) {
             return refuse("the other plane's agent is not the standby now");
         }
         let is_new_history = record.history != incoming.point.history;

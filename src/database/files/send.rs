@@ -13,7 +13,7 @@ use super::record::Point;
 use super::rsync::{Mode, Sender};
 use super::tree::{DRILL_FILE, Nanos, SetAside, Tree};
 use super::wire::{self, CONNECT, Hello, Key, Purpose, Reply};
-use super::{Files, FilesSettings, Standing, Writes, blocking};
+use super::{Files, FilesSettings, StoreEntry, Writes, blocking};
 use crate::engine::EngineError;
 
 /// The shortest pause between two copies.
@@ -89,21 +89,23 @@ pub async fn restore(
 impl Files {
     /// Runs until the future is dropped.
     pub(super) async fn keep_sending(self: &Arc<Self>) {
-        let (mut due, mut served, mut has_copied) = (Instant::now(), None, false);
-        let mut changes = self.standing.subscribe();
+        let mut due = Instant::now();
+        let mut last_catch_up = None;
+        let mut has_copied = false;
+        let mut changes = self.entry.subscribe();
         loop {
-            let standing = changes.borrow_and_update().clone();
-            let catch_up = standing.as_ref().and_then(|it| it.catch_up);
-            if std::mem::replace(&mut served, catch_up) != catch_up && catch_up.is_some() {
+            let entry = changes.borrow_and_update().clone();
+            let catch_up = entry.as_ref().and_then(|it| it.catch_up);
+            if std::mem::replace(&mut last_catch_up, catch_up) != catch_up && catch_up.is_some() {
                 sleep(CATCH_UP_DELAY).await;
                 due = Instant::now();
             }
-            if let Some(standing) = standing.filter(|it| it.is_adopted && Instant::now() >= due) {
+            if let Some(entry) = entry.filter(|it| it.is_adopted && Instant::now() >= due) {
                 // Users wait for the copy after the last write, so an earlier one must not delay it.
                 let pause = tokio::select! {
                     biased;
                     () = self.hurry.notified() => continue,
-                    pause = self.copy_if_source(&standing) => pause,
+                    pause = self.copy_if_source(&entry) => pause,
                 };
                 // The agent may have read no position before the first copy began, and then needs a second one for its guarantee.
                 let is_steady = std::mem::replace(&mut has_copied, pause > PAUSE_MIN);
@@ -118,12 +120,12 @@ impl Files {
     }
 
     /// Returns the pause before the next copy.
-    async fn copy_if_source(self: &Arc<Self>, standing: &Standing) -> Duration {
+    async fn copy_if_source(self: &Arc<Self>, entry: &StoreEntry) -> Duration {
         let Some(record) = self.record() else { return PAUSE_MIN };
         let (writes, is_following) = self.live(|it| (it.writes, it.is_following));
         let is_due = match writes {
             Writes::Open => {
-                standing.is_active && (record.source.is_some() || record.history.is_empty())
+                entry.is_active && (record.source.is_some() || record.history.is_empty())
             }
             Writes::Closed(last) => {
                 record.source.is_some()
@@ -135,7 +137,7 @@ impl Files {
             return PAUSE_MIN;
         }
         let began = Instant::now();
-        let result = self.copy(&standing.other).await;
+        let result = self.copy(&entry.other).await;
         let took = began.elapsed();
         let failure = result.err();
         if let Some(why) = failure.as_ref().filter(|_| self.live(|it| it.failure != failure)) {
@@ -146,17 +148,20 @@ impl Files {
             live.failure.clone_from(&failure);
         });
         match (failure, writes) {
-            (Some(_), Writes::Closed(_)) if standing.is_moving => LAST_COPY_RETRY,
+            (Some(_), Writes::Closed(_)) if entry.is_moving => LAST_COPY_RETRY,
             (Some(_), _) => PAUSE_MIN,
             // A write can wait for the rest of one copy, the pause and another copy.
             (None, _) => (took * IDLE_FACTOR)
-                .min((standing.max_loss.span() / 2).saturating_sub(took * 2))
+                .min((entry.max_loss.span() / 2).saturating_sub(took * 2))
                 .max(PAUSE_MIN),
         }
     }
 
     async fn copy(self: &Arc<Self>, standby: &Address) -> Reply {
+        // A file that changes during the copy may not arrive, so only older ones count as on both
+        // hosts.
         let began = Nanos::before_next_change();
+        // The number is on disk before the copy begins, so that none is used twice after a crash.
         let begin = self.change_record(|files, record| {
             if record.history.is_empty() {
                 files.take_over(record)?;

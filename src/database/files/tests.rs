@@ -15,7 +15,7 @@ const SECRET: &str = "0123456789abcdef0123456789abcdef\n";
 
 struct Host {
     dir: tempfile::TempDir,
-    standing: Standing,
+    entry: StoreEntry,
     files: Arc<Files>,
     running: JoinHandle<()>,
 }
@@ -40,7 +40,7 @@ impl Host {
         fs::create_dir(dir.path().join("data")).unwrap();
         fs::write(dir.path().join("key"), SECRET).unwrap();
         let max_loss = MaxLoss::AtMost(Duration::from_secs(60));
-        let standing = Standing {
+        let entry = StoreEntry {
             own,
             other,
             max_loss,
@@ -52,7 +52,7 @@ impl Host {
         };
         let files = open(dir.path());
         let running = tokio::spawn(Arc::clone(&files).run());
-        Self { dir, standing, files, running }
+        Self { dir, entry, files, running }
     }
 
     fn path(&self, name: impl AsRef<Path>) -> PathBuf {
@@ -69,17 +69,17 @@ impl Host {
     }
 
     fn topology(&self) -> Topology {
-        let Standing { own, other, max_loss, .. } = self.standing.clone();
+        let StoreEntry { own, other, max_loss, .. } = self.entry.clone();
         Topology { own, other, max_loss, promotions: Promotions::default() }
     }
 
     async fn activate(&self) {
-        self.files.set_standing(Some(Standing { is_active: true, ..self.standing.clone() }));
+        self.files.set_entry(Some(StoreEntry { is_active: true, ..self.entry.clone() }));
         self.files.activate(&self.topology()).await.unwrap();
     }
 
     async fn follow(&self) {
-        self.files.set_standing(Some(self.standing.clone()));
+        self.files.set_entry(Some(self.entry.clone()));
         self.files.follow(&self.topology(), None).await.unwrap();
     }
 
@@ -210,7 +210,7 @@ async fn returning_source_sets_its_own_files_aside_and_they_can_come_back() {
     west.write("both", "the west");
     fs::remove_file(west.path("deleted")).unwrap();
 
-    east.standing.rejoins = false;
+    east.entry.rejoins = false;
     east.start();
     east.follow().await;
     let fork = east.until("the fork", |it| it.role == DatabaseRole::Forked).await.fork.unwrap();
@@ -221,10 +221,10 @@ async fn returning_source_sets_its_own_files_aside_and_they_can_come_back() {
 
     let set = set_aside(&east.files.settings).unwrap().remove(0);
     assert!(
-        restore(&east.files.settings, &set, &east.standing.own).await.is_err(),
+        restore(&east.files.settings, &set, &east.entry.own).await.is_err(),
         "a standby takes nothing back"
     );
-    assert_eq!(restore(&east.files.settings, &set, &east.standing.other).await, Ok(1));
+    assert_eq!(restore(&east.files.settings, &set, &east.entry.other).await, Ok(1));
     assert_eq!(
         [west.read("repo/upload").unwrap(), west.read("both").unwrap()],
         ["only east", "the west"]

@@ -276,6 +276,7 @@ impl Tree {
         })?;
         let is_gone = |path: &PathBuf| fs::symlink_metadata(self.root.join(path)).is_err();
         let deleted = known.iter().filter(|it| is_gone(it)).count();
+        // A source that has lost most of its files at once has more likely had an accident.
         let keeps_deleted = deleted >= MASS_DELETION && deleted * 2 > before;
         for path in &known {
             if keeps_deleted && is_gone(path) {

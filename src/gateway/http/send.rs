@@ -28,6 +28,17 @@ use crate::limits;
 use crate::link::LinkError;
 use crate::servers::ServerFault;
 
+const CHECK_PROTOCOL: &str = "if this lasts, check `protocol` and `tls`";
+const REUSE_LESS: &str =
+    "if the server is healthy, it may close connections without notice: write reuse = \"safe\"";
+
+/// Whether a connection has carried a request before. Only then can the server have closed it as idle.
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum Age {
+    New,
+    Reused,
+}
+
 impl Exchange<'_> {
     const fn uses_http2(&self) -> bool {
         match self.request.kind {
@@ -81,13 +92,14 @@ impl Exchange<'_> {
         let mut record = new_record();
         let outcome = 'sent: {
             if let Some(connection) = self.pooled_connection(to, now) {
-                let outcome = self.ask(connection, slot, now, true).await;
+                let outcome = self.ask(connection, slot, now, Age::Reused).await;
                 if !self.needs_new_connection(&outcome, now) {
                     break 'sent outcome;
                 }
                 record.inspect(|record| record.ended(status_of(&outcome)));
                 record = new_record();
             }
+            // The future of a new connection is large, and most requests never need it.
             Box::pin(self.send_on_new_connection(to, slot, record.as_ref())).await
         };
         match &outcome {
@@ -113,7 +125,7 @@ impl Exchange<'_> {
         timeout(time_limit, connection.ready()).await.ok().filter(|ready| *ready)?;
         let record = request.record.as_ref().map(|record| record.attempt(&connection.to));
         let now = Instant::now();
-        let outcome = self.ask(self.for_this_client(connection), slot, now, true).await;
+        let outcome = self.ask(self.for_this_client(connection), slot, now, Age::Reused).await;
         record.inspect(|record| record.ended(status_of(&outcome)));
         (!self.needs_new_connection(&outcome, now)).then_some(outcome)
     }
@@ -147,13 +159,13 @@ impl Exchange<'_> {
             } else {
                 Checkout::new(connection, Owner::Request)
             };
-            match self.ask(connection, slot, Instant::now(), false).await {
+            match self.ask(connection, slot, Instant::now(), Age::New).await {
                 Err(Failure::Unreachable) => {}
                 outcome => return outcome,
             }
         }
         to.failed(ServerFault::Refused);
-        self.log_no_response(to, "it refused the request on new connections", false);
+        self.log_no_response(to, "it refused the request on new connections", CHECK_PROTOCOL);
         Err(Failure::Unreachable)
     }
 
@@ -181,7 +193,7 @@ impl Exchange<'_> {
         mut connection: Checkout,
         slot: &Slot,
         began: Instant,
-        reused: bool,
+        age: Age,
     ) -> Outcome {
         let request = self.request;
         let sent = self.request_for(&connection)?;
@@ -210,9 +222,11 @@ impl Exchange<'_> {
             return Err(Failure::Unreachable);
         }
         let error = error.error();
-        let crossed_close = reused && !error.is_parse() && began.elapsed() < limits::CROSSED_CLOSE;
+        let crossed_close =
+            age == Age::Reused && !error.is_parse() && began.elapsed() < limits::CROSSED_CLOSE;
         if !(crossed_close && request.may_be_sent()) {
-            self.log_no_response(&connection.to, &error.to_string(), crossed_close);
+            let advice = if crossed_close { REUSE_LESS } else { CHECK_PROTOCOL };
+            self.log_no_response(&connection.to, &error.to_string(), advice);
         }
         Err(Failure::Broken)
     }
@@ -230,7 +244,7 @@ impl Exchange<'_> {
             self.log_no_response(
                 &connection.to,
                 "it chose an unknown transfer coding or protocol",
-                false,
+                CHECK_PROTOCOL,
             );
             return Err(Failure::Broken);
         }
@@ -265,14 +279,9 @@ impl Exchange<'_> {
         Ok(Box::new(PlaneResponse { response, connection, ahead, slot, is_rate_limited, is_error }))
     }
 
-    fn log_no_response(&self, to: &Destination, why: &str, reused: bool) {
+    fn log_no_response(&self, to: &Destination, why: &str, advice: &str) {
         if to.lane.response_log.should_log() {
             let route = &self.backend.route.name;
-            let advice = if reused {
-                "if the server is healthy, it may close connections without notice: write reuse = \"safe\""
-            } else {
-                "if this lasts, check `protocol` and `tls`"
-            };
             tracing::warn!(%route, plane = %to.plane(), server = %to.server(), "a plane sent no valid response: {why}; {advice} in [upstreams.{route}]");
         }
     }

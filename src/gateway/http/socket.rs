@@ -60,8 +60,8 @@ impl SocketState {
 /// The socket of a connection to a plane.
 pub(super) struct Socket {
     held: Arc<SocketState>,
-    /// Whether the plane has closed its side, and whether the gateway has.
-    ended: (bool, bool),
+    has_plane_closed: bool,
+    has_gateway_closed: bool,
     broken: bool,
     /// hyper tries to read six times for each response, and only one of those finds bytes.
     readable: OwnWaker,
@@ -90,7 +90,14 @@ impl Socket {
         });
         let tasks = Tasks { cut: held.cut.clone(), tracker: shared.upstreams.tasks.clone() };
         tasks.tracker.spawn(Arc::clone(&held).cut_when_revoked(Arc::clone(route)));
-        Ok((Self { held, ended: (false, false), broken: false, readable: OwnWaker::new() }, tasks))
+        let socket = Self {
+            held,
+            has_plane_closed: false,
+            has_gateway_closed: false,
+            broken: false,
+            readable: OwnWaker::new(),
+        };
+        Ok((socket, tasks))
     }
 
     /// Fails once the lease has ended, which also cuts the connection.
@@ -113,7 +120,7 @@ impl Drop for Socket {
         let cut = self.held.cut.is_cancelled();
         if cut {
             upstream::reset_at_close(&self.held.stream());
-        } else if self.ended == (true, true) {
+        } else if self.has_plane_closed && self.has_gateway_closed {
             upstream::flush_on_close(&self.held.stream());
         }
         self.held.to.lane.ended(if cut {
@@ -139,7 +146,7 @@ impl AsyncRead for Socket {
             readable
                 .poll(context, |context| Pin::new(&mut *held.stream()).poll_read(context, buffer))
         );
-        self.ended.0 |= room > 0 && buffer.remaining() == room;
+        self.has_plane_closed |= room > 0 && buffer.remaining() == room;
         if let Err(expired) = self.allowed() {
             buffer.set_filled(buffer.capacity() - room);
             return Poll::Ready(Err(expired));
@@ -177,7 +184,7 @@ impl AsyncWrite for Socket {
         match ready!(written) {
             // A server that refuses an upload responds and closes. hyper would drop that response
             // after a failed write, so let it find the end of the connection by reading.
-            Err(error) if is_closed_by_peer(&error) && !self.ended.0 => {
+            Err(error) if is_closed_by_peer(&error) && !self.has_plane_closed => {
                 self.broken = true;
                 Poll::Ready(Ok(pieces.iter().map(|piece| piece.len()).sum()))
             }
@@ -195,7 +202,7 @@ impl AsyncWrite for Socket {
 
     fn poll_shutdown(mut self: Pin<&mut Self>, context: &mut Context<'_>) -> Poll<io::Result<()>> {
         self.allowed()?;
-        self.ended.1 = true;
+        self.has_gateway_closed = true;
         Pin::new(&mut *self.held.stream()).poll_shutdown(context)
     }
 }

@@ -78,7 +78,7 @@ impl CopiedRequest {
         let _closes_connection = tasks.cut.clone().drop_guard();
         let outcome = async {
             match path.send(request, &tasks).await {
-                Ok((response, wait)) => {
+                Ok(Head { response, wait }) => {
                     let status = RequestOutcome::Status(response.status().as_u16(), wait);
                     Some(if breaks_off(response).await { RequestOutcome::Error } else { status })
                 }
@@ -113,6 +113,13 @@ async fn breaks_off(response: Response<Incoming>) -> bool {
     timeout(limits::MIRROR_TIMEOUT, discard).await.unwrap_or(false)
 }
 
+/// The head of a copy's response.
+struct Head {
+    response: Response<Incoming>,
+    /// Without the time to connect, since most of the users' requests find an open connection.
+    wait: Duration,
+}
+
 /// The reason why a copy got no response.
 enum CopyError {
     /// This host could not send it, which says nothing about the plane.
@@ -133,13 +140,7 @@ struct StandbyPath {
 }
 
 impl StandbyPath {
-    /// Returns the head of the response, and the time that it took. Connecting is left out of that
-    /// time, since most of the users' requests find an open connection.
-    async fn send(
-        &self,
-        request: Request<RequestBody>,
-        tasks: &Tasks,
-    ) -> Result<(Response<Incoming>, Duration), CopyError> {
+    async fn send(&self, request: Request<RequestBody>, tasks: &Tasks) -> Result<Head, CopyError> {
         let (stream, http2) = match self.connect().await? {
             PathConnection::Raw(stream) => (Either::Left(stream), false),
             PathConnection::Plain { stream, http2 } => (Either::Left(stream), http2),
@@ -158,7 +159,7 @@ impl StandbyPath {
             }
         };
         match timeout(self.time_limit, response).await {
-            Ok(Ok(response)) => Ok((response, began.elapsed())),
+            Ok(Ok(response)) => Ok(Head { response, wait: began.elapsed() }),
             Ok(Err(_)) | Err(_) => Err(CopyError::Plane),
         }
     }

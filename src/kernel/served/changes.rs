@@ -58,6 +58,8 @@ impl Mix {
     /// better ones had become that bad. One of the better ones weighs one bit against it.
     fn evidence(self, class: Class) -> u16 {
         let (all, bad) = (u64::from(self.all()), self.0[class as usize..].iter().sum::<u16>());
+        // With a share p of such answers, the ratio is (1 + p) / 2p. The small constants keep it finite
+        // for p = 0, and the kernel has no floats: log2(x^8) is log2(x) in eighths of a bit.
         let sixteenths =
             (16 * (2 * all + 2 * u64::from(bad) + 3) / (4 * u64::from(bad) + 2)).min(240);
         let eighths = u16::try_from(sixteenths.pow(8).ilog2()).unwrap_or(0).saturating_sub(4 * BIT);

@@ -38,6 +38,14 @@ struct Terms {
 /// The results of a plane and of the other one, for one page that this gateway has checked.
 type PageCheck = [Outcome; 2];
 
+#[derive(Clone, Debug)]
+struct PageChecks {
+    /// The accused plane.
+    plane: usize,
+    /// The newest first.
+    results: VecDeque<PageCheck>,
+}
+
 /// Judges and counts the requests of one group.
 #[derive(Clone, Debug)]
 pub struct Record {
@@ -62,7 +70,7 @@ pub struct Record {
     /// The clients that have failed on routes that have never worked.
     on_new_paths: RecentClients<90>,
     served: Fingerprints,
-    checks: Option<(usize, VecDeque<PageCheck>)>,
+    checks: Option<PageChecks>,
     /// A gateway that stopped reporting after its checks would count as silent.
     has_checked: bool,
 }
@@ -105,6 +113,7 @@ impl Record {
         self.planes = [names.next(), names.next()];
         let active = plane_index(entry, &entry.plane);
         let has_users = [0, 1].map(|plane| plane == active || entry.share > 0);
+        // What a plane answered before it lost its users says nothing about it now.
         for plane in [0, 1].into_iter().filter(|it| has_users[*it] && !self.has_users[*it]) {
             self.routes.begin_again(plane);
             self.writes[plane] = Fading::default();
@@ -168,8 +177,9 @@ impl Record {
         let weight = self.weigh(now, &request);
         let is_evidence = weight == Weight::Evidence;
         if is_doubtful || (weight != Weight::Nothing && request.failures().next().is_some()) {
-            self.routes.of(&request).name = Some(Box::new(name()));
+            self.routes.route_of(&request).name = Some(Box::new(name()));
         }
+        // A request that began before a move must not count in the comparison after it.
         if request.epoch == self.traffic.epoch {
             self.add_traffic(&request, is_evidence);
             if is_evidence && !request.is_connection {
@@ -180,14 +190,14 @@ impl Record {
             self.add_totals(now, &request, weight);
         } else if is_evidence {
             // The drill needs a second point of view on these pages too.
-            self.routes.of(&request).note_injected();
+            self.routes.route_of(&request).note_injected();
         }
     }
 
     /// Removes the attempts that a client has left, unless it had waited longer than the route takes.
     fn judge_patience(&mut self, request: &mut Request) {
         if request.attempts().any(|it| it.answer == Answer::GaveUp) {
-            let route = self.routes.of(request);
+            let route = self.routes.route_of(request);
             for attempt in &mut request.attempts {
                 attempt.take_if(|it| {
                     it.answer == Answer::GaveUp
@@ -219,6 +229,7 @@ impl Record {
             return Weight::Nothing;
         }
         if request.failures().next().is_none() {
+            // Remember who was served: a rate limiter turns a client away while it serves others.
             if request.answers(request.plane).any(|it| it != Answer::Refusal) {
                 self.limiter.served.insert(now, request.client);
                 if request.is_from_proxy {
@@ -231,7 +242,7 @@ impl Record {
                 Weight::Nothing
             };
         }
-        let route = self.routes.of(request);
+        let route = self.routes.route_of(request);
         let is_repeated = !route.failed_clients.insert(request.client);
         let mut is_of_few = false;
         if !route.has_worked {
@@ -318,7 +329,7 @@ impl Record {
             totals.writes_saved += is_saved;
             self.writes[request.plane].count(now, is_unsaved);
         }
-        let route = self.routes.of(request);
+        let route = self.routes.route_of(request);
         route.outcomes[request.plane].count(now, is_unsaved);
         if route.watch(now, has_failed) {
             totals.paths.count(has_failed);
@@ -337,8 +348,9 @@ impl Record {
         let plane = self.planes.iter().position(|it| it.as_ref() == Some(&asked.plane));
         let Some(plane) = plane.filter(|_| asked.epoch == self.traffic.epoch) else { return };
         self.has_checked = true;
-        self.checks.take_if(|(checked, _)| *checked != plane);
-        let (_, checks) = self.checks.get_or_insert_with(|| (plane, VecDeque::new()));
+        self.checks.take_if(|checks| checks.plane != plane);
+        let checks =
+            &mut self.checks.get_or_insert(PageChecks { plane, results: VecDeque::new() }).results;
         checks.truncate(limits::PAGE_CHECKS - 1);
         checks.push_front(passed.map(|it| if it { Outcome::Passed } else { Outcome::Failed }));
     }
@@ -394,14 +406,14 @@ impl Record {
     }
 
     fn page_results(&self) -> Option<PageResults> {
-        let (plane, checks) = self.checks.as_ref()?;
+        let checks = self.checks.as_ref()?;
         let mut results = Results::default();
-        for [here, there] in checks {
+        for [here, there] in &checks.results {
             results.here += Count::from(*here);
             results.there += Count::from(*there);
         }
         Some(PageResults {
-            plane: self.planes[*plane].clone()?,
+            plane: self.planes[checks.plane].clone()?,
             epoch: self.traffic.epoch,
             results,
         })

@@ -158,6 +158,13 @@ impl Streak {
     }
 }
 
+/// One plane's streaks. Writes have their own, because served reads would end that of all requests.
+#[derive(Clone, Copy, Debug, Default)]
+struct Streaks {
+    of_all: Streak,
+    of_writes: Streak,
+}
+
 /// What a redirect, a 4xx status or a success means.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Verdict {
@@ -175,8 +182,7 @@ pub(super) struct Routes {
     table: BTreeMap<u32, Route>,
     /// Whether each plane has users of its own, and is not being tested by a shift.
     pub(super) homes: [bool; 2],
-    /// For each plane, the streak of all requests, and that of the writes.
-    streaks: [[Streak; 2]; 2],
+    streaks: [Streaks; 2],
     /// For each plane, the number of routes whose copies the other one serves.
     served_elsewhere: [u32; 2],
     next_copy: Moment,
@@ -184,7 +190,7 @@ pub(super) struct Routes {
 
 impl Routes {
     /// Returns a request's route, which may be new.
-    pub(super) fn of(&mut self, request: &Request) -> &mut Route {
+    pub(super) fn route_of(&mut self, request: &Request) -> &mut Route {
         let route = find_or_add(&mut self.table, request.route);
         route.is_write = request.is_write;
         route
@@ -192,7 +198,7 @@ impl Routes {
 
     /// Forgets a plane's latest answers, because it gets users again.
     pub(super) fn begin_again(&mut self, plane: usize) {
-        self.streaks[plane] = Default::default();
+        self.streaks[plane] = Streaks::default();
         for route in self.table.values_mut() {
             (route.drifts[plane], route.outcomes[plane]) = Default::default();
         }
@@ -205,13 +211,15 @@ impl Routes {
         route.uses = route.uses.saturating_add(1);
         route.has_worked |= class != Class::Refusal;
         if route.usual.all() == 0 || route.age(now) > limits::USUAL_KEPT {
+            // Nothing is usual yet. A plane that a shift is testing must not set the standard.
             if !homes[plane] {
                 return Verdict::Served;
             }
             route.alike[plane] = ALIKE_ANSWERS;
         }
         let (is_rare, is_new) = (route.usual.is_rare(class), route.is_new_on(plane));
-        let [of_all, of_writes] = &mut self.streaks[plane];
+        let Streaks { of_all, of_writes } = &mut self.streaks[plane];
+        // A form usually answers a success with a redirect.
         if class == Class::Success || (request.is_write && class == Class::Redirect && !is_rare) {
             *of_all = Streak::default();
             if request.is_write {
@@ -230,7 +238,10 @@ impl Routes {
                 route.usual.add(answers);
                 route.note_wait(attempt.wait);
                 (route.learned, route.older) = (now, Duration::ZERO);
-                route.alike[1 - plane] *= u16::from(homes[1 - plane]);
+                // A plane without users has had no part in what is usual from now on.
+                if !homes[1 - plane] {
+                    route.alike[1 - plane] = 0;
+                }
             }
             return Verdict::Served;
         }
@@ -239,7 +250,8 @@ impl Routes {
         if !has_changed && !is_rare {
             return Verdict::Served;
         }
-        // All sessions of a quiet site may expire together.
+        // All sessions of a quiet site may expire together, so 401 does not count. Both streaks must
+        // get the request, hence `|`.
         let refuses_everybody = attempt.status != Some(401)
             && (of_all.add(request) | (request.is_write && of_writes.add(request)));
         let has_failed = match drift.copied() {
@@ -255,8 +267,9 @@ impl Routes {
             route.unexplained = None;
             return Verdict::Failed { earlier: std::mem::take(&mut drift.uncounted) };
         }
-        let is_owed = request.served_by == Some(plane) && route.usual.is_exceptional(class);
-        drift.uncounted = drift.uncounted.saturating_add(is_owed.into());
+        // If this turns out to be a fault, the users who got these answers are counted then.
+        let may_count_later = request.served_by == Some(plane) && route.usual.is_exceptional(class);
+        drift.uncounted = drift.uncounted.saturating_add(may_count_later.into());
         if drift.is_old(now) {
             route.accept_change(plane);
         } else if has_changed && homes[plane] {

@@ -16,16 +16,16 @@ pub(crate) fn gateway_answer(
     active: &PlaneName,
     withdrawn: &[IpAddr],
 ) -> Vec<IpAddr> {
-    let family = |is_ipv6: bool| {
+    let family = |is_of_family: fn(&IpAddr) -> bool| {
         let all = gateways.iter().flat_map(|(plane, ips)| ips.iter().map(move |ip| (plane, *ip)));
-        let mut all: Vec<_> = all.filter(|(_, ip)| ip.is_ipv6() == is_ipv6).collect();
+        let mut all: Vec<_> = all.filter(|(_, ip)| is_of_family(ip)).collect();
         if all.iter().any(|(_, ip)| !withdrawn.contains(ip)) {
             all.retain(|(_, ip)| !withdrawn.contains(ip));
         }
         all.sort_by_key(|(plane, _)| *plane != active);
         all
     };
-    let (ipv6, mut ipv4) = (family(true), family(false));
+    let (ipv6, mut ipv4) = (family(IpAddr::is_ipv6), family(IpAddr::is_ipv4));
     if let Some((first, _)) = ipv6.first() {
         ipv4.sort_by_key(|(plane, _)| plane == first);
     }

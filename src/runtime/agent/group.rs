@@ -66,6 +66,13 @@ pub(super) fn open(
     file.settings.groups.iter().filter(|(name, _)| is_wanted(name)).map(group).collect()
 }
 
+/// Whether a planned move has stopped the group's processes already.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(super) enum PlannedStop {
+    Done,
+    NotDone,
+}
+
 impl Group {
     pub(super) fn error(&self) -> Option<String> {
         locked(&self.error).clone()
@@ -91,18 +98,17 @@ impl Group {
     }
 
     /// Runs a step until it ends or `kill` is cancelled, and returns whether it succeeded.
-    /// `is_stopped` says that a planned stop has ended the processes already.
     pub(super) async fn run(
         &self,
         order: HookOrder,
         extent: Extent,
-        is_stopped: bool,
+        planned_stop: PlannedStop,
         kill: CancellationToken,
     ) -> bool {
         let is_for_processes =
             matches!(order.hook, HookKind::Start | HookKind::Stop | HookKind::Check);
         let Some(database) = self.database.as_ref().filter(|_| !is_for_processes) else {
-            return (is_stopped && order.hook == HookKind::Deactivate)
+            return (planned_stop == PlannedStop::Done && order.hook == HookKind::Deactivate)
                 || self.run_processes(order, kill).await;
         };
         let fence = HookOrder { hook: HookKind::Fence, ..order.clone() };
@@ -172,8 +178,9 @@ impl Group {
             let kill = CancellationToken::new();
             within(CLEAR_UP, &kill, self.hooks.run(fence, kill.clone())).await;
         }
-        let said = end.said.lines().next_back().map(|it| format!(": {it}")).unwrap_or_default();
-        Err(format!("the hook `{}` failed ({}){said}", hook.as_str(), end.how))
+        let last_line =
+            end.said.lines().next_back().map(|it| format!(": {it}")).unwrap_or_default();
+        Err(format!("the hook `{}` failed ({}){last_line}", hook.as_str(), end.how))
     }
 
     async fn run_units(

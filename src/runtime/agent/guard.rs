@@ -27,7 +27,7 @@ use tokio::time::{sleep, timeout};
 use tokio_util::sync::CancellationToken;
 
 use super::database::{self, Database};
-use super::group::Group;
+use super::group::{Group, PlannedStop};
 use super::hooks::{HookOrder, HookRunner};
 use crate::clock::Clock;
 use crate::limits::{AGENT_ANSWER, GUARD_GRACE, GUARD_POLL};
@@ -148,7 +148,7 @@ impl Guard<'_> {
         let fenced = super::within(
             time_limit,
             &kill,
-            parts.run(order, database::Extent::OwnServer, false, kill.clone()),
+            parts.run(order, database::Extent::OwnServer, PlannedStop::NotDone, kill.clone()),
         )
         .await;
         if !fenced {

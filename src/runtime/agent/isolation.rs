@@ -143,8 +143,14 @@ struct Cutter<'a> {
     table: CutTable,
     /// The scope that the hook last applied, and when it was called.
     hooked: Option<(CutScope, Instant)>,
-    /// The last round whose cut was tested, and the families in which it held.
-    tested: Option<(CutRound, BTreeSet<AddressFamily>)>,
+    tested: Option<TestedCut>,
+}
+
+/// The last cut that was tested.
+struct TestedCut {
+    round: CutRound,
+    /// The families in which it held.
+    families: BTreeSet<AddressFamily>,
 }
 
 impl Cutter<'_> {
@@ -177,7 +183,7 @@ impl Cutter<'_> {
                     tracing::warn!("this agent cannot make the cut of an isolation drill: {why}");
                 }
                 (progress.round, progress.fault) = (round, fault);
-                progress.proved = self.tested.clone().map(|(_, it)| it).unwrap_or_default();
+                progress.proved = self.tested.as_ref().map(|tested| tested.families.clone()).unwrap_or_default();
                 progress.note(seen, &order);
             });
         }
@@ -209,7 +215,8 @@ impl Cutter<'_> {
             let cause = why.lines().next().unwrap_or_default();
             format!("it needs nftables, and root or CAP_NET_ADMIN: {cause}")
         };
-        let is_new = |round: &CutRound| self.tested.as_ref().is_none_or(|(it, _)| it != round);
+        let is_new =
+            |round: &CutRound| self.tested.as_ref().is_none_or(|tested| tested.round != *round);
         let Some(round) =
             order.cut.map(|it| it.round).filter(|it| scope == CutScope::All && is_new(it))
         else {
@@ -221,7 +228,7 @@ impl Cutter<'_> {
             .await
             .map_err(of_nft)?
         {
-            CutTest::Dropped(families) => self.tested = Some((round, families)),
+            CutTest::Dropped(families) => self.tested = Some(TestedCut { round, families }),
             CutTest::Reached(server) => {
                 return Err(format!(
                     "its test reached {server} through the cut: a proxy, a tunnel or NAT on this host hides the other plane's address"

@@ -240,6 +240,7 @@ impl Units {
     /// Kills the units' processes, and returns when none is left.
     pub(super) async fn kill(&self) -> Result<(), String> {
         let all = self.all().await;
+        // First, or `Restart=` and timers would start the units again.
         Self::forbid(&all)?;
         loop {
             let running =

@@ -250,7 +250,7 @@ fn read_file(file: &Path, top: &Section<'_>) -> Option<AgentFile> {
 }
 
 fn read_isolation(section: &Section<'_>) -> IsolationSettings {
-    let hook = program(section, "hook", false);
+    let hook = program(section, "hook");
     let users = section.list("own_users", "a list of users, for example [\"biplane\"]");
     let own_users =
         section.has("own_users").then(|| users.into_iter().map(|it| it.value).collect());
@@ -289,7 +289,7 @@ fn read_watchdog(file: &Path, top: &Section<'_>) -> Option<(PathBuf, Duration)> 
 
 /// Reads the `check` hook, its interval and its action on failure.
 fn read_check(section: &Section<'_>) -> (Vec<String>, Option<CheckRule>) {
-    let check = program(section, "check", false);
+    let check = program(section, "check");
     let has_units = section.has("units");
     let usual = has_units.then_some(UNITS_CHECK.every).or(limits::AGENT_CHECK_INTERVAL.default);
     let every = section.time(
@@ -325,7 +325,10 @@ fn read_groups(
     let (mut groups, mut applications) = (BTreeMap::new(), BTreeMap::new());
     for (name, section) in named_sections(top, "groups", GroupName::new) {
         let (check, check_rule) = read_check(&section);
-        let hooks = Hooks { check, check_rule, ..read_hooks(&section, !section.has("units")) };
+        let hooks = Hooks { check, check_rule, ..read_hooks(&section) };
+        if !section.has("units") {
+            require_programs(&section, &["activate", "fence"]);
+        }
         check_database_hooks(&section, &hooks);
         for key in ["activate", "deactivate", "fence", "state"]
             .into_iter()
@@ -351,16 +354,16 @@ fn read_groups(
     (groups, applications)
 }
 
-/// Reads all hooks but `check`. `is_needed` says whether nothing else starts and stops the service.
-fn read_hooks(section: &Section<'_>, is_needed: bool) -> Hooks {
+/// Reads all hooks but `check`.
+fn read_hooks(section: &Section<'_>) -> Hooks {
     Hooks {
-        activate: program(section, "activate", is_needed),
-        deactivate: program(section, "deactivate", false),
-        fence: program(section, "fence", is_needed),
-        state: program(section, "state", false),
-        follow: program(section, "follow", false),
-        synchronous: program(section, "synchronous", false),
-        mark: program(section, "mark", false),
+        activate: program(section, "activate"),
+        deactivate: program(section, "deactivate"),
+        fence: program(section, "fence"),
+        state: program(section, "state"),
+        follow: program(section, "follow"),
+        synchronous: program(section, "synchronous"),
+        mark: program(section, "mark"),
         ..Hooks::default()
     }
 }
@@ -393,21 +396,24 @@ fn check_pass_groups(
     }
 }
 
-fn program(section: &Section<'_>, key: &'static str, needed: bool) -> Vec<String> {
-    let write = "a program and its arguments, for example [\"/usr/local/bin/db-stop\"]";
-    let words = section.list(key, write);
+const PROGRAM: &str = "a program and its arguments, for example [\"/usr/local/bin/db-stop\"]";
+
+fn program(section: &Section<'_>, key: &'static str) -> Vec<String> {
+    let words = section.list(key, PROGRAM);
     if let Some(first) = words.first()
         && !Path::new(&first.value).is_absolute()
     {
         let what = format!("`{}` is not an absolute path", first.value);
         section.fault(&first.place, key, what, "write the absolute path of the program");
     }
-    let empty = section.is_empty(key) || !section.has(key);
-    if needed && empty {
-        let what = "is missing: the agent needs it to start and stop the service".to_owned();
-        section.fault(&section.place_of(key), key, what, &format!("write {write}"));
-    }
     words.into_iter().map(|word| word.value).collect()
+}
+
+fn require_programs(section: &Section<'_>, keys: &[&'static str]) {
+    for &key in keys.iter().filter(|key| section.is_empty(key) || !section.has(key)) {
+        let what = "is missing: the agent needs it to start and stop the service".to_owned();
+        section.fault(&section.place_of(key), key, what, &format!("write {PROGRAM}"));
+    }
 }
 
 #[cfg(test)]

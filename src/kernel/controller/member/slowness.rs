@@ -58,13 +58,19 @@ struct Measured<T> {
     value: T,
 }
 
+#[derive(Clone, Copy, Debug, Serialize, Deserialize)]
+struct WriteInFlight {
+    number: u64,
+    /// `Speeds::running` at the tick after its start.
+    began: Duration,
+}
+
 /// The known delays of this controller and of its peers.
 #[derive(Clone, Debug, Default, Serialize, Deserialize)]
 pub(crate) struct Speeds {
     /// The time for which the process has run. Writes are timed by it, so that a pause is no slow disk.
     running: Duration,
-    /// The number of each write in flight, and `running` at the tick after its start.
-    writes: VecDeque<(u64, Duration)>,
+    writes: VecDeque<WriteInFlight>,
     last_write: Measured<Duration>,
     pauses: VecDeque<Measured<Duration>>,
     reports: BTreeMap<MemberId, Measured<Slowness>>,
@@ -94,12 +100,12 @@ impl Speeds {
     }
 
     pub(crate) fn on_write(&mut self, number: u64, tick: Duration) {
-        self.writes.push_back((number, self.running + tick));
+        self.writes.push_back(WriteInFlight { number, began: self.running + tick });
     }
 
     pub(crate) fn on_persisted(&mut self, number: u64, now: Moment) {
         self.last_write = Measured { at: now, value: self.age_of_oldest_write() };
-        self.writes.retain(|(it, _)| *it > number);
+        self.writes.retain(|write| write.number > number);
     }
 
     pub(crate) fn on_report(&mut self, from: MemberId, slowness: Slowness, now: Moment) {
@@ -110,7 +116,7 @@ impl Speeds {
     }
 
     fn age_of_oldest_write(&self) -> Duration {
-        self.writes.front().map_or(Duration::ZERO, |(_, began)| self.running.saturating_sub(*began))
+        self.writes.front().map_or(Duration::ZERO, |write| self.running.saturating_sub(write.began))
     }
 
     fn measure(&mut self, now: Moment, tick: Duration, late: Duration) {
@@ -137,6 +143,7 @@ impl Speeds {
         let faster = others.iter().filter(|it| it.total() * FASTER < own.write).count();
         self.is_disk_needed = !own.write.is_zero() && faster < majority;
         others.sort_unstable_by_key(|it| (it.total(), it.write));
+        // A quorum is as slow as its slowest member.
         self.quorum = others.into_iter().take(majority - 1).fold(own, |all, it| Slowness {
             write: all.write.max(it.write),
             pause: all.pause.max(it.pause),

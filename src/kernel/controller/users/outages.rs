@@ -69,9 +69,11 @@ impl UserOutages {
                 outage: latest.get(group).copied(),
                 now: cx.wall_now(),
             };
+            // Evidence against the plane shows already that the failures are no passing burst.
             let has_evidence =
                 ledger.user_errors(group).is_some() || ledger.trying(group).is_some();
-            self.count(out, subject, has_evidence);
+            let lasting = if has_evidence { Duration::ZERO } else { served::limits::LASTING };
+            self.count(out, subject, lasting);
             if !self.judged.contains_key(group)
                 && let Some(command) = subject.trial_result(records, samples)
             {
@@ -95,15 +97,20 @@ impl UserOutages {
             && cx.ledger.failing(group).is_none()
         {
             let outage = cx.ledger.last_outage(group);
-            self.count(out, Subject { cx, group, record, outage, now: cx.wall_now() }, true);
+            self.count(
+                out,
+                Subject { cx, group, record, outage, now: cx.wall_now() },
+                Duration::ZERO,
+            );
         }
     }
 
-    fn count(&mut self, out: &mut Sink, subject: Subject<'_>, has_evidence: bool) {
+    /// Logs the counts of an outage. A new one begins when users have failed for `lasting`.
+    fn count(&mut self, out: &mut Sink, subject: Subject<'_>, lasting: Duration) {
         let Subject { cx, group, .. } = subject;
         let counts = match cx.ledger.failing(group) {
             Some((impact, failing)) => subject.continued(impact, failing),
-            None => subject.begun(has_evidence).or_else(|| subject.of_short_outage()),
+            None => subject.begun(lasting).or_else(|| subject.of_short_outage()),
         };
         let Some((outage, impact)) = counts else { return };
         let is_old = impact.first_failure.is_some_and(|first| subject.now.0 > first.0 + 60_000);
@@ -157,10 +164,9 @@ impl Subject<'_> {
     }
 
     /// Returns the counts of failures that have just turned out to be too many.
-    fn begun(self, has_evidence: bool) -> Option<Counts> {
+    fn begun(self, lasting: Duration) -> Option<Counts> {
         let counted = self.outage.and_then(|it| it.users.as_ref()).map(|it| it.counted_until);
         let after = counted.filter(|it| *it <= self.now).unwrap_or_default();
-        let lasting = if has_evidence { Duration::ZERO } else { served::limits::LASTING };
         let stretch = self.record.history.failing(self.percent(), lasting, after, self.now)?;
         // The first failures may have been left out, as those of the worst clients.
         let start = WallTime(stretch.after.0.saturating_sub(REPORT_LAG_MS)).max(after);

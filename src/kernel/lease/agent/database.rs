@@ -31,6 +31,15 @@ const RESTART_DELAY: Duration = Duration::from_secs(10);
 /// unhealthy. A switchover stops the old primary, which is no failure.
 const STOPPED_STANDBY_GRACE: Duration = Duration::from_secs(30);
 
+/// A fence that the agent has obeyed.
+#[derive(Clone, Copy, Debug, Serialize, Deserialize)]
+pub(super) struct Quiet {
+    /// The log index of the group's current fence.
+    fence: u64,
+    /// The time since which this agent has known of it, and run nothing.
+    pub(super) since: Moment,
+}
+
 /// An agent's knowledge of one database server.
 #[derive(Clone, Debug, Default, Serialize, Deserialize)]
 pub(super) struct Server {
@@ -56,9 +65,7 @@ pub(super) struct Server {
     /// Whether the primary may be waiting for the standby at each commit. It is remembered, so that
     /// the wait can be ended while the state cannot be read.
     commits_wait: bool,
-    /// The log index of the group's current fence, and the time since which this agent has known of
-    /// it and run nothing.
-    pub(super) quiet: Option<(u64, Moment)>,
+    pub(super) quiet: Option<Quiet>,
     pub(super) guarantor: Option<Guarantor>,
     #[serde(default)]
     pub(super) writes: Writes,
@@ -126,7 +133,7 @@ impl Server {
     /// Returns the log index of the current fence, if `state` was read after all writes had stopped
     /// for it.
     pub(super) fn fence_of_state(&self) -> Option<u64> {
-        self.quiet.filter(|(_, since)| self.read_at >= Some(*since)).map(|(index, _)| index)
+        self.quiet.filter(|quiet| self.read_at >= Some(quiet.since)).map(|quiet| quiet.fence)
     }
 
     /// Returns whether `state` was read after the last change of the commit mode.
@@ -144,7 +151,7 @@ impl Server {
 
     fn read_due(&self) -> Moment {
         let Some(last) = self.read_at else { return Moment::ZERO };
-        let quiet_since = self.quiet.map_or(Moment::ZERO, |(_, since)| since);
+        let quiet_since = self.quiet.map_or(Moment::ZERO, |quiet| quiet.since);
         if last < self.role_changed_at.max(self.commits_changed_at).max(quiet_since) {
             return Moment::ZERO;
         }
@@ -334,8 +341,8 @@ impl AgentGroup {
         let database = self.entry.as_ref().and_then(|entry| entry.database.as_ref());
         let lacks_primary = database.is_some_and(|it| it.kept.is_some());
         let Some(server) = &mut self.server else { return };
-        if server.quiet.map(|(index, _)| index) != fence {
-            server.quiet = fence.map(|index| (index, now));
+        if server.quiet.map(|quiet| quiet.fence) != fence {
+            server.quiet = fence.map(|fence| Quiet { fence, since: now });
         }
         let replicates =
             matches!(server.state.role, DatabaseRole::Standby | DatabaseRole::Rejoining);

@@ -84,7 +84,7 @@ impl AgentGroup {
     /// Follows the site's choice of its leader. It must precede `review_database`, which withdraws the guarantee.
     pub(super) fn review_duty(&mut self, now: Moment) {
         let quiet_for =
-            self.server.as_ref().and_then(|it| it.quiet).map(|(_, since)| now.since(since));
+            self.server.as_ref().and_then(|it| it.quiet).map(|quiet| now.since(quiet.since));
         if self.hold.owed().is_some()
             && self.sees_other_primary()
             && quiet_for > Some(LEADER_STOPS_IN)

@@ -360,7 +360,7 @@ impl AgentGroup {
             (HookKind::Check, well) => {
                 // Ignore the result if the check was killed because the service is being stopped.
                 if let Phase::Acting { epoch } = self.hold.phase()
-                    && !self.is_told_to_stop()
+                    && !self.has_order_to_stop()
                 {
                     self.on_check_result(epoch, well);
                 }

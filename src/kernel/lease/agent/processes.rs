@@ -32,9 +32,16 @@ pub(super) struct Processes {
     start_began: Moment,
     start_took: Option<Duration>,
     start_at: Moment,
-    /// The last report, and the time at which it is repeated.
-    sent: Option<(ProcessReport, Moment)>,
+    sent: Option<SentReport>,
     seq: u64,
+}
+
+/// The last report to the controllers.
+#[derive(Clone, Debug, Serialize, Deserialize)]
+struct SentReport {
+    report: ProcessReport,
+    /// `Moment::NEVER` once the controllers have accepted it.
+    repeat_at: Moment,
 }
 
 impl Agent {
@@ -90,7 +97,7 @@ impl AgentGroup {
         self.entry.as_ref().filter(|it| it.epoch == epoch && it.plane.is_some())?.processes
     }
 
-    pub(super) fn is_told_to_stop(&self) -> bool {
+    pub(super) fn has_order_to_stop(&self) -> bool {
         self.processes.is_some()
             && self.entry.as_ref().and_then(|it| it.processes).is_some_and(|it| it.stop)
     }
@@ -176,20 +183,20 @@ impl AgentGroup {
             error: None,
         };
         match &processes.sent {
-            Some((last, again)) if *last == report && now < *again => return None,
-            Some((last, _)) if *last == report => {}
+            Some(sent) if sent.report == report && now < sent.repeat_at => return None,
+            Some(sent) if sent.report == report => {}
             Some(_) | None => processes.seq += 1,
         }
         let report = ProcessReport { seq: processes.seq, ..report };
-        processes.sent = Some((report.clone(), now + RETRY_INTERVAL));
+        processes.sent =
+            Some(SentReport { report: report.clone(), repeat_at: now + RETRY_INTERVAL });
         Some(report)
     }
 
     pub(super) fn on_process_report_accepted(&mut self, seq: u64) {
-        if let Some((_, again)) =
-            self.processes.as_mut().and_then(|it| it.sent.as_mut()).filter(|(it, _)| it.seq == seq)
-        {
-            *again = Moment::NEVER;
+        let sent = self.processes.as_mut().and_then(|processes| processes.sent.as_mut());
+        if let Some(sent) = sent.filter(|sent| sent.report.seq == seq) {
+            sent.repeat_at = Moment::NEVER;
         }
     }
 
@@ -202,7 +209,7 @@ impl AgentGroup {
         let times = self
             .processes
             .iter()
-            .flat_map(|it| it.sent.iter().map(|(_, again)| *again).chain([it.start_at]));
+            .flat_map(|it| it.sent.iter().map(|sent| sent.repeat_at).chain([it.start_at]));
         times.filter(|at| *at > now).min().unwrap_or(Moment::NEVER)
     }
 }

@@ -5,7 +5,7 @@ use std::path::PathBuf;
 use std::sync::{Arc, Mutex};
 
 use async_trait::async_trait;
-use biplane_database::files::{Files, Standing};
+use biplane_database::files::{Files, StoreEntry};
 use biplane_database::{Engine, EngineContext, EngineError, EngineSettings, Finding, Topology};
 use biplane_kernel::lease::{HookKind, LeaseEntry, Rejoin, StoreReport, StoreReports};
 use biplane_model::{
@@ -139,11 +139,11 @@ impl Stores {
     pub(super) fn pass_entry_on(&self) {
         let entry = self.entry.borrow().clone();
         for (place, files) in self.files() {
-            let standing =
+            let of_store =
                 entry.as_ref().zip(self.topology_of(place)).and_then(|(entry, topology)| {
                     let database = entry.database.as_ref()?;
                     let other = database.others.get(&self.members[place].name);
-                    Some(Standing {
+                    Some(StoreEntry {
                         own: topology.own,
                         other: topology.other,
                         max_loss: topology.max_loss,
@@ -155,7 +155,7 @@ impl Stores {
                             .map_or(database.files_rejoin, |it| it.rejoin == Rejoin::Auto),
                     })
                 });
-            files.set_standing(standing);
+            files.set_entry(of_store);
         }
         for (member, topology) in
             self.known().filter(|(it, topology)| self.check_hosts(it, topology).is_ok())
@@ -235,7 +235,7 @@ impl Stores {
         })
     }
 
-    async fn findings(&self, is_review: bool) -> Vec<Finding> {
+    async fn findings(&self, occasion: Occasion) -> Vec<Finding> {
         let mut all = Vec::new();
         for (member, topology) in Vec::from_iter(self.known()) {
             let found = match self.check_hosts(member, &topology) {
@@ -244,7 +244,7 @@ impl Stores {
                     text: error.0,
                     advice: String::new(),
                 }],
-                Ok(()) if is_review => member.engine.review(&topology).await,
+                Ok(()) if occasion == Occasion::Review => member.engine.review(&topology).await,
                 Ok(()) => member.engine.preflight(&topology).await,
             };
             all.extend(
@@ -253,6 +253,13 @@ impl Stores {
         }
         all
     }
+}
+
+/// The method of `Engine` that asks for findings.
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum Occasion {
+    Preflight,
+    Review,
 }
 
 impl Member {
@@ -358,11 +365,11 @@ impl Engine for Stores {
     }
 
     async fn preflight(&self, _: &Topology) -> Vec<Finding> {
-        self.findings(false).await
+        self.findings(Occasion::Preflight).await
     }
 
     async fn review(&self, _: &Topology) -> Vec<Finding> {
-        self.findings(true).await
+        self.findings(Occasion::Review).await
     }
 
     fn local_facts(&self) -> LocalFacts {

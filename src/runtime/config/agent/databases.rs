@@ -141,11 +141,8 @@ fn read_settings(file: &Path, section: &Section<'_>) -> Option<StoreEngine> {
         }
         Some(EngineKind::Files) => files::read(file, section).map(EngineSettings::Files),
         Some(EngineKind::Hooks) => {
-            let hooks = Hooks {
-                state: super::program(section, "state", true),
-                follow: super::program(section, "follow", true),
-                ..super::read_hooks(section, true)
-            };
+            let hooks = super::read_hooks(section);
+            super::require_programs(section, &["state", "follow", "activate", "fence"]);
             section.finish();
             return Some(StoreEngine::Hooks(hooks));
         }

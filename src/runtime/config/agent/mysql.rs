@@ -15,7 +15,7 @@ pub(super) fn read(file: &Path, section: &Section<'_>, login: Login) -> Option<M
         .parsed_or_none("address", "HOST:PORT", |text: &str| Address::try_from(text.to_owned()));
     let socket = optional("socket", "the path of the server's socket");
     let unit = section.text_or_none("unit", "the name of a systemd unit");
-    let command = program(section, "start", false);
+    let command = program(section, "start");
     let data_dir = optional("data_dir", "the path of the server's data directory");
     let mysqlbinlog = optional("mysqlbinlog", "the path of the program mysqlbinlog");
     let mut is_valid = true;

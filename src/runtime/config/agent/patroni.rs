@@ -21,7 +21,7 @@ pub(super) fn read(file: &Path, section: &Section<'_>, login: Login) -> Option<P
     let port = section.scalar_or_none("port", "a port from 1 to 65535", str::parse::<NonZeroU16>);
     let config = optional("config", "the path of Patroni's configuration file");
     let patronictl = optional("patronictl", "the path of the program patronictl");
-    let start = program(section, "start", false);
+    let start = program(section, "start");
     let bin_dir = optional("bin_dir", "the path of the directory with pg_waldump");
     if !section.has("api_tls") && api.iter().any(|url| url.tls) {
         let what = "is missing: `api` has an https URL".to_owned();

@@ -16,7 +16,7 @@ pub(super) fn read(file: &Path, section: &Section<'_>, login: Login) -> Option<P
     let bin_dir = section.has("bin_dir").then(|| path(file, section, "bin_dir", write)).flatten();
     let config_file = path_or_none(file, section, "config_file");
     let database = section.parsed_or_none("database", "the name of a database", name);
-    let restore = super::program(section, "restore", false);
+    let restore = super::program(section, "restore");
     Some(PostgresqlSettings {
         login,
         data_dir: data_dir?,
