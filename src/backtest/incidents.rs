@@ -14,7 +14,7 @@ use super::failure::Failure;
 use super::scale::Scale;
 use super::words::{count, detail, number, paragraph, quoted};
 
-const FORMAT: &str = "docs/guides/plane-comparison.md describes the file";
+const FORMAT: &str = "docs/reference/backtest.md describes the file";
 /// Minimum number of healthy values that a backtest needs to compute the baseline of a service.
 const USUAL_VALUES: usize = 3;
 

@@ -26,7 +26,7 @@ const TIMERS: &[Step] = &[
 ];
 
 const BACKTEST: &[Step] =
-    &[Page("plane-comparison"), Run("orders.csv"), Run("shop.csv"), Run("incidents.json")];
+    &[Page("docs/reference/backtest"), Run("orders.csv"), Run("shop.csv"), Run("incidents.json")];
 
 /// Writes a cluster file that ends with the exclusive group `db`, and has the default timers.
 const EXCLUSIVE: &str = r#"sed '/^\[services/,$ d' prod/cluster.toml | cat - "$TESTS/web.toml" |

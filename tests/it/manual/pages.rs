@@ -44,7 +44,12 @@ pub(super) struct Manual {
 impl Manual {
     /// Reads the README and all pages for users.
     pub(super) fn read() -> Self {
-        let single = ["README.md", "docs/reference/api.md", "docs/reference/formats.md"];
+        let single = [
+            "README.md",
+            "docs/reference/api.md",
+            "docs/reference/backtest.md",
+            "docs/reference/formats.md",
+        ];
         let mut paths = single.map(|page| root().join(page)).to_vec();
         for dir in ["docs", "docs/guides", "docs/quick-start"] {
             let entries = std::fs::read_dir(root().join(dir)).unwrap();
