@@ -105,10 +105,11 @@ impl Group {
         planned_stop: PlannedStop,
         kill: CancellationToken,
     ) -> bool {
+        let is_stopped = planned_stop == PlannedStop::Done;
         let is_for_processes =
             matches!(order.hook, HookKind::Start | HookKind::Stop | HookKind::Check);
         let Some(database) = self.database.as_ref().filter(|_| !is_for_processes) else {
-            return (planned_stop == PlannedStop::Done && order.hook == HookKind::Deactivate)
+            return (is_stopped && order.hook == HookKind::Deactivate)
                 || self.run_processes(order, kill).await;
         };
         let fence = HookOrder { hook: HookKind::Fence, ..order.clone() };
