@@ -12,7 +12,7 @@ use sha2::{Digest as _, Sha256};
 
 use super::configure::{configure_command, resend_after};
 use super::reads::Reads;
-use super::refusals::{advice_on_held_resume, refusal};
+use super::refusals::{advice_on_held_resume, name_move, refusal};
 use crate::controller::output::{Output, Refusal, RefusalKind, Response};
 use crate::controller::sink::LeaderAt;
 use crate::controller::soft_state::SoftState;
@@ -226,11 +226,9 @@ impl Requests {
         let Some(id) = self.by_key.get(&key).copied() else { return };
         let mut response = response_to(ledger, outcome);
         if let Response::Refused(refusal) = &mut response
-            && let Outcome::Refused(RefusalReason::Held(holds)) = outcome
-            && let Some(Action::Intervene { what: Intervention::Resume, switchover, .. }) =
-                self.pending.get(&id).map(|pending| &pending.action)
+            && let Some((_, command, _)) = self.pending.get(&id).and_then(|it| it.sent.as_ref())
         {
-            refusal.next = advice_on_held_resume(*switchover, holds);
+            fit_advice(ledger, command, outcome, refusal);
         }
         self.reply(out, id, response);
     }
@@ -314,6 +312,26 @@ fn client_key(ledger: &Ledger, request: &ClientRequest) -> Option<ClientKey> {
         action => serde_json::to_vec(action),
     };
     Some(ClientKey::new(&request.principal, key, &body.expect("names and words are all JSON")))
+}
+
+/// Adapts the advice of a refusal to its command, which the ledger's outcome does not name.
+fn fit_advice(ledger: &Ledger, command: &Command, outcome: &Outcome, refusal: &mut Refusal) {
+    match command {
+        Command::Switch(switch) | Command::Propose(switch) => {
+            name_move(refusal, &switch.moved.group, &switch.moved.to);
+        }
+        Command::Intervene(InterveneCommand { switchover, what, .. }) => {
+            if let (Intervention::Resume, Outcome::Refused(RefusalReason::Held(holds))) =
+                (what, outcome)
+            {
+                refusal.next = advice_on_held_resume(*switchover, holds);
+            }
+            if let Some(switchover) = ledger.switchovers().get(switchover) {
+                name_move(refusal, &switchover.group, &switchover.to);
+            }
+        }
+        _ => {}
+    }
 }
 
 fn response_to(ledger: &Ledger, outcome: &Outcome) -> Response {

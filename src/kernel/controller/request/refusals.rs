@@ -1,6 +1,6 @@
 //! Turns the ledger's refusals into messages for operators, with advice on what to do next.
 
-use biplane_model::{Field, GroupName, ReasonKind, RuleName, SwitchoverId, nearest};
+use biplane_model::{Field, GroupName, PlaneName, ReasonKind, RuleName, SwitchoverId, nearest};
 
 use crate::controller::{Refusal, RefusalKind};
 use crate::ledger::{Ledger, RefusalReason};
@@ -14,7 +14,20 @@ pub(crate) fn refusal(ledger: &Ledger, reason: &RefusalReason) -> Refusal {
         Some(meant) => format!("did you mean `{meant}`? {next}"),
         None => next.to_owned(),
     };
+    let next = match reason {
+        RefusalReason::Split(group)
+        | RefusalReason::KindHeld(group, _)
+        | RefusalReason::RenameHeld(group, _)
+        | RefusalReason::TwoPersons(group) => next.replace("GROUP", group.as_str()),
+        RefusalReason::AskOpen(ask) => next.replace("ASK", &ask.to_string()),
+        _ => next,
+    };
     Refusal { kind, why: reason.reason(), next }
+}
+
+/// Puts the group and the target of a refused move into the advice, so that it can be typed as it is.
+pub(super) fn name_move(refusal: &mut Refusal, group: &GroupName, to: &PlaneName) {
+    refusal.next = refusal.next.replace("GROUP", group.as_str()).replace("PLANE", to.as_str());
 }
 
 fn closest_name<'a>(ledger: &'a Ledger, reason: &RefusalReason) -> Option<&'a str> {
@@ -120,7 +133,7 @@ fn advice_on_holds(holds: &[Hold]) -> &'static str {
     } else if holds.contains(&Hold::InFlight) {
         "`biplane status` names the switchover; `biplane explain` with its id shows its progress"
     } else {
-        "`biplane explain` with the group's name shows which conditions are not met"
+        "`biplane explain GROUP` shows which conditions are not met"
     }
 }
 

@@ -228,6 +228,18 @@ fn stale_epoch_and_unknown_group_are_refused() {
 }
 
 #[test]
+fn advice_on_refused_switch_names_its_target() {
+    let mut trio = Trio::steady(Mode::Ask);
+    let exclude =
+        Action::Drain { plane: plane("west"), on: true, reason: "works".to_owned(), for_ms: None };
+    trio.ask_action(1, exclude);
+    let reply = trio.ask(1, switch("shop", None, SwitchKind::Planned));
+    let Response::Refused(refusal) = reply else { panic!("{reply:?}") };
+    assert!(refusal.next.contains("`biplane include west`"), "{}", refusal.next);
+    assert!(refusal.next.ends_with("--forced --to west"), "{}", refusal.next);
+}
+
+#[test]
 fn frozen_group_is_not_moved_until_thawed() {
     let mut trio = Trio::steady(Mode::Auto);
     let freeze = |on| Action::Freeze {
