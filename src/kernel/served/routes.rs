@@ -131,12 +131,12 @@ impl Route {
         (self.failures << (u32::BITS - requests)).count_ones()
     }
 
-    /// Lets the longest wait fade. It does not grow while users give up, or a slow plane would excuse
-    /// itself.
+    /// Lets the longest wait follow the answers. It stands still while requests fail: if it grew, a
+    /// slow plane would excuse itself, and if it faded, those who leave a long poll would count as
+    /// further failures, for ever.
     fn note_wait(&mut self, wait: Duration) {
-        self.longest_wait -= self.longest_wait / 64;
         if self.failures == 0 || self.usual.is_young() {
-            self.longest_wait = self.longest_wait.max(wait);
+            self.longest_wait = wait.max(self.longest_wait - self.longest_wait / 64);
         }
     }
 }

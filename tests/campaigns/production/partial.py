@@ -232,6 +232,9 @@ def ordinary_day(deployment, seconds):
         for plane in PLANES:
             set_faults(deployment, plane, Fault(401, path=POLL), *released, noise)
         pass_time(60)
+        # Users log in again on both planes at once. A plane that alone refused them would really be worse.
+        for plane in PLANES:
+            set_faults(deployment, plane, *released, noise)
         crowd.rate = RATE
         paths = random.sample(["/pages/home", "/api/products", "/api/search", "/api/offers"], 2)
         released = [Fault(random.choice([302, 404]), path=path) for path in paths]

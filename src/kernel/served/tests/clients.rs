@@ -69,6 +69,25 @@ fn client_that_leaves_has_failed_only_if_it_waited_longer_than_the_route_takes()
     }
 }
 
+#[test]
+fn clients_that_leave_a_long_poll_do_not_fail_after_its_errors() {
+    let mut site = Site::healthy(1);
+    let mut errors = 0;
+    for nth in 1..=1_000 {
+        let (answer, ms) = match nth {
+            _ if nth % 50 == 0 => (ERROR, 5),
+            _ if nth % 3 == 0 => (Answer::GaveUp, 2_000),
+            _ => (Success, 3_000),
+        };
+        errors += u64::from(answer == ERROR);
+        let mut request = read(&site.entry, nth % 10, 77);
+        let (status, wait) = (status_of(answer), Duration::from_millis(ms));
+        request.add(Attempt { plane: EAST, answer, status, wait });
+        site.record.add(site.now(), request, || name_of(77));
+    }
+    assert_eq!(site.totals().users.failed, errors);
+}
+
 /// Returns how many of 100 responses with this status to these clients count as a rate limiter's.
 fn limited(status: u16, clients: u64) -> usize {
     let mut site = Site::healthy(1);
