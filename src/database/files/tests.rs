@@ -278,6 +278,26 @@ async fn empty_or_unmounted_source_does_not_empty_the_standby() {
 }
 
 #[tokio::test]
+async fn standby_directory_that_is_replaced_during_a_copy_is_not_accepted() {
+    let (east, west) = pair().await;
+    east.write("picture", "kept");
+    east.reach(&west).await;
+    {
+        // The lock keeps real copies out, while this does what one does.
+        let _copying = west.files.slots[0].shared.lock().await;
+        let tree = &west.files.trees[0];
+        fs::rename(west.path(""), west.dir.path().join("elsewhere")).unwrap();
+        fs::create_dir_all(tree.own("displaced")).unwrap();
+        tree.settle(&mut Shared::default()).unwrap();
+    }
+    assert!(west.files.check_directories().await.is_err());
+
+    fs::remove_file(west.path(OWN).join("id")).unwrap();
+    east.reach(&west).await;
+    assert_eq!(west.read("picture").as_deref(), Some("kept"));
+}
+
+#[tokio::test]
 async fn deletion_of_most_files_is_set_aside() {
     let (east, west) = pair().await;
     east.write("index", "");

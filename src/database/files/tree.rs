@@ -251,6 +251,11 @@ impl Tree {
     /// Ends a copy, complete or not: deletes what it has displaced if the other host had that too, and sets the
     /// rest aside. Returns the number of files that were set aside, and whether the copy has changed anything.
     pub(super) fn settle(&self, shared: &mut Shared) -> io::Result<Settled> {
+        // If the directory was replaced during the copy, rsync may have created `.biplane` in the new
+        // one. Without a marker, that would pass for an operator's acceptance.
+        if self.marker().is_some_and(|marker| marker.is_empty()) {
+            self.write_marker("replaced")?;
+        }
         let displaced = self.own("displaced");
         // The source can be emptied just after it has looked whether it is.
         if self.is_empty()? && displaced.is_dir() {
