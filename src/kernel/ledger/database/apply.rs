@@ -193,8 +193,15 @@ pub(crate) fn report(
     }
     let (at, wall) = (ledger.time, ledger.wall);
     let keeps = ledger.ruleset() >= ARBITER_SINCE;
-    let claims = ledger.has_members(&group) && report.replication.is_some();
+    let has_members = ledger.has_members(&group);
+    let claims = has_members && report.replication.is_some();
     change(ledger, entry, &group, |status| {
+        let was_electing = status
+            .server(&report.plane)
+            .is_some_and(|last| last.role == DatabaseRole::Unresponsive);
+        if has_members && was_electing && report.state.role == DatabaseRole::Primary {
+            status.elected_at = Some(at);
+        }
         if claims {
             status.claim = Some(Claim { holder: holder.clone(), seq: report.seq });
         }

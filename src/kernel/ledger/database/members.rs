@@ -15,6 +15,10 @@ use crate::ledger::{ARBITER_SINCE, Ledger};
 /// every 10 s.
 const ELECTION_BELIEVED: Duration = Duration::from_secs(12);
 
+/// Time for which a failover stays held after such an election. The site's load balancer must find the new
+/// leader before any health check can pass.
+const NEW_LEADER_FOUND: Duration = Duration::from_secs(6);
+
 /// The last report that gave or withdrew a guarantee.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub(super) struct Claim {
@@ -46,10 +50,14 @@ impl Ledger {
         let has_several_agents = lease
             .active()
             .is_some_and(|(active, epoch)| active == plane && lease.acting(plane, epoch).0 > 1);
+        let is_within = |at, span| self.time.since(at) < span;
         has_several_agents
-            && status.servers.get(plane).is_some_and(|it| {
-                it.report.state.role == DatabaseRole::Unresponsive
-                    && self.time.since(it.at) < ELECTION_BELIEVED
+            && status.servers.get(plane).is_some_and(|last| match last.report.state.role {
+                DatabaseRole::Unresponsive => is_within(last.at, ELECTION_BELIEVED),
+                DatabaseRole::Primary => {
+                    status.elected_at.is_some_and(|at| is_within(at, NEW_LEADER_FOUND))
+                }
+                _ => false,
             })
     }
 }

@@ -76,6 +76,9 @@ pub struct DatabaseStatus {
     /// The agent that may give a guarantee, if a plane can have several. Since ruleset 14.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub(super) claim: Option<Claim>,
+    /// When an election inside a Patroni site last ended with a primary. Since ruleset 14.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub(super) elected_at: Option<LedgerTime>,
 }
 
 impl DatabaseStatus {

@@ -46,14 +46,26 @@ fn only_the_agent_that_last_withdrew_the_guarantee_may_give_one() {
     assert!(second_tells(&mut book, primary(Some(FIVE_SECONDS), 250)) && book.may_fence(None));
 }
 
+fn is_held(book: &mut TestLedger) -> bool {
+    let round = book.ask("shop");
+    book.all_vote(round, "web=du stats=uu");
+    book.ledger.facts(&group("shop"), Evidence::Ballots(round)).unwrap().awaits_local_failover
+}
+
+#[test]
+fn failover_waits_until_the_load_balancer_can_have_found_the_elected_leader() {
+    for (age, holds) in [(1, true), (7, false)] {
+        let mut book = two_members();
+        assert!(second_tells(&mut book, server("east", DatabaseRole::Unresponsive, 100)));
+        assert!(second_tells(&mut book, primary(None, 250)));
+        book.pass(secs(age));
+        assert_eq!(is_held(&mut book), holds, "after {age} s");
+    }
+}
+
 #[test]
 fn failover_waits_for_an_election_only_while_an_agent_of_the_site_reports_it() {
     let mut book = two_members();
-    let is_held = |book: &mut TestLedger| {
-        let round = book.ask("shop");
-        book.all_vote(round, "web=du stats=uu");
-        book.ledger.facts(&group("shop"), Evidence::Ballots(round)).unwrap().awaits_local_failover
-    };
     assert!(!is_held(&mut book));
     for (role, age, holds) in [
         (DatabaseRole::Unresponsive, 0, true),
