@@ -198,7 +198,7 @@ impl Exchange<'_> {
         let request = self.request;
         let sent = self.request_for(&connection)?;
         let sent = connection.send(sent);
-        // An HTTP/2 server is told when its client leaves.
+        // With HTTP/2, dropping the request resets its stream, so the server can stop its work.
         let sent = pin!(if slot.is_limited() && !connection.is_http2() {
             let (tasks, time_limit) =
                 (connection.tasks.clone(), self.backend.settings.response_timeout);

@@ -16,7 +16,7 @@ use super::totals::{FailureKind, UserTotals};
 use super::worse::{Fading, Outcomes};
 use crate::experiment::{Count, Experiment, Observation, Outcome, Plan, Results};
 
-/// What a request says about a plane.
+/// The weight of a request as evidence about its plane.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 enum Weight {
     Evidence,
@@ -113,7 +113,7 @@ impl Record {
         self.planes = [names.next(), names.next()];
         let active = plane_index(entry, &entry.plane);
         let has_users = [0, 1].map(|plane| plane == active || entry.share > 0);
-        // What a plane answered before it lost its users says nothing about it now.
+        // A plane's answers from before it lost its users are out of date.
         for plane in [0, 1].into_iter().filter(|it| has_users[*it] && !self.has_users[*it]) {
             self.routes.begin_again(plane);
             self.writes[plane] = Fading::default();
@@ -247,7 +247,7 @@ impl Record {
         let mut is_of_few = false;
         if !route.has_worked {
             let serves_others = !self.limiter.served.at(now).is_empty();
-            // Web servers are told to close the connections of scanners.
+            // Operators configure web servers to close the connections of scanners.
             let is_closed = request.failures().all(|it| it == FailureKind::NoResponse);
             if request.is_connection || (serves_others && is_closed) {
                 return Weight::Nothing;

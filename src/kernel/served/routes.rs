@@ -3,7 +3,7 @@
 //!
 //! Such an answer is a failure only if the route's answers have changed, and the other plane does
 //! better: it serves copies of the requests, or it served the route until this plane got the users.
-//! Where nothing can tell, the change is only reported, unless the plane refuses everybody.
+//! Where nothing can tell, the change is only reported, unless the plane refuses all clients.
 
 use std::cmp::Reverse;
 use std::collections::BTreeMap;
@@ -131,7 +131,7 @@ impl Route {
         (self.failures << (u32::BITS - requests)).count_ones()
     }
 
-    /// Lets the longest wait follow the answers. It stands still while requests fail: if it grew, a
+    /// Lets the longest wait follow the answers. It is unchanged while requests fail: if it grew, a
     /// slow plane would excuse itself, and if it faded, those who leave a long poll would count as
     /// further failures, for ever.
     fn note_wait(&mut self, wait: Duration) {
@@ -150,7 +150,7 @@ struct Streak {
 }
 
 impl Streak {
-    /// Adds a request, and returns whether the plane refuses everybody.
+    /// Adds a request, and returns whether the plane refuses all clients.
     fn add(&mut self, request: &Request) -> bool {
         self.clients.insert(request.client);
         self.has_second_route |= *self.first_route.get_or_insert(request.route) != request.route;
@@ -165,7 +165,7 @@ struct Streaks {
     of_writes: Streak,
 }
 
-/// What a redirect, a 4xx status or a success means.
+/// The meaning of a redirect, a 4xx status or a success.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Verdict {
     Served,

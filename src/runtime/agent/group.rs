@@ -32,7 +32,7 @@ pub(super) struct Group {
     error: Mutex<Option<String>>,
 }
 
-/// What runs a group's processes. A group whose hooks run a database has none.
+/// The means that run a group's processes. A group whose hooks run a database has none.
 #[derive(Debug)]
 enum Processes {
     Units(Box<Units>),
