@@ -103,7 +103,7 @@ pub struct WorkBody {
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[cfg_attr(feature = "schemas", schemars(range(min = 1, max = 31_536_000_000_u64)))]
     pub for_ms: Option<u64>,
-    /// What is done.
+    /// The purpose of the work, as the events will show it.
     #[serde(default)]
     pub reason: String,
 }

@@ -58,7 +58,7 @@ pub(crate) fn run(files: &[PathBuf], strict: bool, context: &Context) -> Result<
     let mut reports = Vec::new();
     let mut words = String::new();
     for file in files {
-        let (report, text) = check(&controller_file::find(file), strict);
+        let Checked { report, text } = check(&controller_file::find(file), strict);
         words.push_str(&text);
         reports.push(report);
     }
@@ -112,7 +112,13 @@ pub(crate) fn tls_fault_of(file: &Path) -> Option<String> {
     fault.map(|fault| printable(&fault))
 }
 
-fn check(file: &Path, strict: bool) -> (FileReport, String) {
+/// The result for one file, for `--json` and for the terminal.
+struct Checked {
+    report: FileReport,
+    text: String,
+}
+
+fn check(file: &Path, strict: bool) -> Checked {
     let name = file.display().to_string();
     let shown_name = printable(&name);
     let found = findings_of(file);
@@ -141,24 +147,28 @@ fn check(file: &Path, strict: bool) -> (FileReport, String) {
             if lacks_credentials && !strict {
                 notes.push(NO_CREDENTIALS.to_owned());
             }
-            (FileReport { file: name, ok, faults: Vec::new(), warnings, notes }, words)
+            let report = FileReport { file: name, ok, faults: Vec::new(), warnings, notes };
+            Checked { report, text: words }
         }
         Err(ReadError::Invalid(faults)) | Ok(Findings { idle: Some(faults), .. }) => {
             let list = faults.list().iter().map(|fault| of_fault(&name, &faults, fault)).collect();
             let report = FileReport { file: name, faults: list, ..FileReport::default() };
-            (report, format!("{faults}\n"))
+            Checked { report, text: format!("{faults}\n") }
         }
         Err(unreadable) => unchecked(name, unreadable.into()),
     }
 }
 
 /// Reports a file whose contents could not be checked at all.
-fn unchecked(name: String, failure: Failure) -> (FileReport, String) {
-    let words = format!("{failure}\n");
+fn unchecked(name: String, failure: Failure) -> Checked {
+    let text = format!("{failure}\n");
     let Failure { what, next: write, .. } = failure;
     let fault =
         FaultReport { file: None, line: None, column: None, path: String::new(), what, write };
-    (FileReport { file: name, faults: vec![fault], ..FileReport::default() }, words)
+    Checked {
+        report: FileReport { file: name, faults: vec![fault], ..FileReport::default() },
+        text,
+    }
 }
 
 /// Returns the name of a file in `dir` that belongs to a process or a client, as `init` writes them.
@@ -364,7 +374,7 @@ mod tests {
     fn key_without_effect_fails_config_check_but_only_warns_before_an_upgrade() {
         let dir = tempfile::tempdir().unwrap();
         let file = cluster_with(dir.path(), "kind = \"http\"\ntls_verify = true");
-        assert!(!check(&file, false).0.ok);
+        assert!(!check(&file, false).report.ok);
         let warnings = accepted(&file).unwrap();
         assert!(matches!(&warnings[..], [one] if one.contains("more.tls_verify`")), "{warnings:?}");
         assert!(accepted(&cluster_with(dir.path(), "kind = \"none\"")).is_err());
@@ -377,7 +387,7 @@ mod tests {
             "kind = \"exec\"\nprogram = \"/opt/check\"",
             "kind = \"http\"\ntls = true\nca = \"/opt/ca.crt\"",
         ] {
-            let (report, words) = check(&cluster_with(dir.path(), more), true);
+            let Checked { report, text: words } = check(&cluster_with(dir.path(), more), true);
             assert!(report.ok && !words.contains("warning:"), "{words}");
             assert_eq!((report.warnings.len(), &report.warnings), (1, &report.notes));
             assert!(words.contains("  note: `services.web.checks.more"), "{words}");
@@ -390,8 +400,8 @@ mod tests {
         let file = dir.path().join("client.toml");
         let text = "controllers = [\"127.0.0.1:7400\"]\nca = \"ca.crt\"\ntoken = \"token\"\n";
         std::fs::write(&file, text).unwrap();
-        let (lenient, strict) = (check(&file, false).0, check(&file, true).0);
-        assert!(lenient.ok && !strict.ok && !check(&file, true).1.contains(": ok"));
+        let (lenient, strict) = (check(&file, false).report, check(&file, true).report);
+        assert!(lenient.ok && !strict.ok && !check(&file, true).text.contains(": ok"));
         assert_eq!((lenient.warnings.len(), strict.notes.len()), (0, 0));
         assert_eq!([lenient.notes, strict.warnings], [[NO_CREDENTIALS]; 2]);
     }

@@ -51,6 +51,9 @@ pub struct RequestKey {
 }
 
 impl RequestKey {
+    /// The id in a command that Biplane makes for itself, and whose outcome no client awaits.
+    pub(crate) const OF_NO_CLIENT: Self = Self::new(MemberId(0), Incarnation(0), 0);
+
     /// Creates the id of a request without an idempotency key.
     pub const fn new(member: MemberId, incarnation: Incarnation, counter: u64) -> Self {
         Self { client: None, member, incarnation, counter }

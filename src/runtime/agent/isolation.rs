@@ -41,7 +41,7 @@ const SERVERS_TESTED: usize = 16;
 /// The agent warns when the host's conntrack table is this full.
 const CONNTRACK_WARNING_PERCENT: u8 = 80;
 
-/// What the agent has done and seen.
+/// The state of the agent's cut, and the connections that it has seen cross between the sites.
 #[derive(Clone, Debug, Default)]
 struct Progress {
     /// The round in force, and when its cut ends unless it is renewed.

@@ -15,6 +15,7 @@ from pyharness.steps import Failed, require
 # The authority's certificates last so many seconds, so the gateways renew theirs every 10 minutes.
 CERTIFICATE_SECONDS = 900
 KEPT_SWITCHOVERS = 1_000
+REPORT_SECONDS = 300
 UNITS = {"biplane-node": "/var/lib/biplane /var/backups/biplane", "biplane-gateway": "/var/lib/biplane-gateway/", "biplane-database-agent": "/var/lib/biplane-agent/"}
 # A figure has levelled off if its peak in the last quarter exceeds that of the quarter before by at most a tenth, and this much.
 SLACK = {"memory, kB": 2_048, "disk, kB": 1_024, "open files": 10, "log, bytes a sample": 20_000}
@@ -113,12 +114,16 @@ def prove(deployment, users, seconds):
     users.pause = 5
     users.are_acting.set()
     began, samples, logged, serials, drills = time.time(), collections.defaultdict(list), {}, set(), set()
-    chores = Chores(deployment, began + seconds)
+    chores, next_report = Chores(deployment, began + seconds), began
     while time.time() < began + seconds:
         for key, value in sample(deployment, logged):
             samples[key].append(value)
         serials.add(deployment.shell(f"openssl s_client -connect {ADDRESS['east']}:443 </dev/null 2>/dev/null | openssl x509 -noout -serial"))
         drills |= {it["id"] for it in deployment.get("/v1/switchovers") if it["group"] == "app"}
+        if time.time() > next_report:
+            next_report += REPORT_SECONDS
+            errors = users.errors + chores.errors
+            print(f"       {time.time() - began:.0f} s: {len(users.writes)} acts, {len(drills)} moves, {dict(chores.done)}; {len(errors)} errors {errors[-2:]}", flush=True)
         time.sleep(30)
     for thread in chores.threads:
         thread.join()

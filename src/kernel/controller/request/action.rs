@@ -1,7 +1,5 @@
 //! Properties of each request: the ruleset that it needs, its effects, and the URL that reports its outcome.
 
-use biplane_model::{Incarnation, MemberId};
-
 use super::clients::direct_command;
 use crate::controller::{Action, DrillRequest, ShiftRequest, SwitchRequest};
 use crate::ledger::{
@@ -23,8 +21,7 @@ impl Action {
                 EffectKind::Exposes.on_each(renewals.iter().map(|it| &it.group))
             }
             action => {
-                let nobody = RequestKey::new(MemberId(0), Incarnation(0), 0);
-                let command = direct_command(nobody, String::new(), action);
+                let command = direct_command(RequestKey::OF_NO_CLIENT, String::new(), action);
                 command.map_or_else(|| EffectKind::Exposes.on_all(), |it| ledger.effects(&it))
             }
         }

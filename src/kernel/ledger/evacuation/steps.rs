@@ -3,7 +3,7 @@
 //! Time decides the steps, not the shift's comparison: while some groups have moved and others have not,
 //! their calls are slow on either plane. The drill turns back when users fail.
 
-use biplane_model::{GroupName, Incarnation, MemberId, ShiftId, Verdict, reasons};
+use biplane_model::{GroupName, ShiftId, Verdict, reasons};
 
 use super::command::Evacuation;
 use super::leaving::EvacuationProgress;
@@ -37,7 +37,7 @@ pub(super) fn begin_steps(
         return None;
     }
     let command = ShiftCommand {
-        request: RequestKey::new(MemberId(0), Incarnation(0), 0),
+        request: RequestKey::OF_NO_CLIENT,
         by: evacuation.by.clone(),
         group: group.clone(),
         steps: STEPS.to_vec(),

@@ -7,8 +7,8 @@ use std::sync::Arc;
 
 use biplane_model::mutants::{self, Mutant};
 use biplane_model::{
-    Collect as _, Epoch, GroupName, Incarnation, Lineage, MemberId, MemberName, PlaneName,
-    RESTORE_GAP, Route, Verdict, WallTime, reasons,
+    Collect as _, Epoch, GroupName, Lineage, MemberId, MemberName, PlaneName, RESTORE_GAP, Route,
+    Verdict, WallTime, reasons,
 };
 
 use super::record::{Restored, TOKENS_RESTORED};
@@ -231,7 +231,7 @@ fn end_operations(ledger: &mut Ledger, entry: &mut Entry) {
     for id in ledger.shifts().live.clone().into_values() {
         end_shift(ledger, entry, id, Verdict::Interrupted, why());
     }
-    let request = RequestKey::new(MemberId(0), Incarnation(0), 0);
+    let request = RequestKey::OF_NO_CLIENT;
     let by = RESTORE.to_owned();
     let reason = String::new();
     // The refusal when there is no evacuation is harmless.

@@ -4,8 +4,7 @@
 use std::collections::BTreeSet;
 
 use biplane_model::{
-    AskId, DrillId, Epoch, Field, GroupName, Incarnation, MemberId, Reason, ShiftId, reasons,
-    whole_ms,
+    AskId, DrillId, Epoch, Field, GroupName, MemberId, Reason, ShiftId, reasons, whole_ms,
 };
 use serde::{Deserialize, Serialize};
 
@@ -223,7 +222,7 @@ pub(crate) fn begin_relief(
     is_drill: bool,
 ) -> Option<ShiftId> {
     let command = ShiftCommand {
-        request: RequestKey::new(MemberId(0), Incarnation(0), 0),
+        request: RequestKey::OF_NO_CLIENT,
         by: approved_by.unwrap_or("quorum").to_owned(),
         group: group.clone(),
         steps: steps.shares,

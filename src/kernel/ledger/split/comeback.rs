@@ -5,8 +5,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use biplane_model::{
-    GroupName, Incarnation, LedgerTime, MemberId, PlaneName, Reason, ReasonKind, SwitchoverId,
-    Verdict, whole_ms,
+    GroupName, LedgerTime, PlaneName, Reason, ReasonKind, SwitchoverId, Verdict, whole_ms,
 };
 use serde::{Deserialize, Serialize};
 
@@ -193,7 +192,7 @@ fn begin_return(ledger: &mut Ledger, entry: &mut Entry, group: &GroupName) -> Op
     steps.push(shift::SPLIT_STEP);
     let bake = (ledger.healthy_time(group) / STEPS_IN_WAIT).min(shift::limits::BAKE);
     let command = ShiftCommand {
-        request: RequestKey::new(MemberId(0), Incarnation(0), 0),
+        request: RequestKey::OF_NO_CLIENT,
         by: SPLIT.to_owned(),
         group: group.clone(),
         steps,

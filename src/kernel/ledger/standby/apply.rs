@@ -4,8 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 use biplane_model::{
-    CutRound, DrillId, GroupName, Incarnation, LedgerTime, MemberId, Reason, Reasons, Verdict,
-    WallTime, reasons,
+    CutRound, DrillId, GroupName, LedgerTime, Reason, Reasons, Verdict, WallTime, reasons,
 };
 
 use super::command::{SiteDrillCommand, StandbyNews};
@@ -102,7 +101,7 @@ fn begin(
         take_step(ledger, entry, &drill, Step::Stay);
     } else {
         let command = EvacuateCommand {
-            request: RequestKey::new(MemberId(0), Incarnation(0), 0),
+            request: RequestKey::OF_NO_CLIENT,
             by: drill.by.clone(),
             plane: drill.home.clone(),
             at_once: u32::try_from(SHIFTS_AT_ONCE).unwrap_or(1),
