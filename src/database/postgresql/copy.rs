@@ -131,15 +131,25 @@ impl Server {
         rejoin.tablespaces.extend(tablespaces.iter().map(|it| resolved(&it.location)));
         rejoin.tablespaces.sort();
         rejoin.tablespaces.dedup();
+        let directory = resolved(self.data_dir());
+        // An operator has moved the files, because the agent could not.
+        if files::exists(&directory)? && self.is_empty()? {
+            rejoin.aside = None;
+        }
         self.advance(rejoin, Stage::Copying)?;
         self.halt().await?;
-        let directory = resolved(self.data_dir());
         if let Some(aside) = &rejoin.aside
             && !files::exists(aside)?
         {
             let moved =
                 std::fs::rename(&directory, aside).and_then(|()| biplane_files::sync_parent(aside));
-            moved.map_err(files::cannot("rename", &directory))?;
+            moved.map_err(|error| {
+                EngineError(format!(
+                    "cannot set {} aside: {error}: move its files elsewhere, and the agent makes a \
+                     fresh copy",
+                    directory.display()
+                ))
+            })?;
         }
         if !files::exists(&directory)? {
             let created = DirBuilder::new().mode(0o700).create(&directory);

@@ -223,6 +223,31 @@ async fn another_database_is_set_aside_and_a_missing_one_is_copied() {
 
 #[tokio::test]
 #[ignore = "needs PostgreSQL"]
+async fn directory_that_cannot_be_set_aside_is_filled_once_an_operator_has_emptied_it() {
+    let Lab { east, west, .. } = &Lab::without_data(Style::Plain).await;
+    tokio::join!(east.initialise(), west.initialise());
+    let data = west.server().data_dir().to_owned();
+    let rejoin = Rejoin {
+        stage: Stage::Copying,
+        aside: Some(data.with_file_name("missing").join("aside")),
+        restore_command: None,
+        wal_dir: None,
+        tablespaces: Vec::new(),
+    };
+    west.server().records.store(&rejoin).unwrap();
+    let error = west.engine.follow(&west.topology, None).await.unwrap_err();
+    assert!(error.0.contains("move its files elsewhere"), "{error}");
+    assert!(data.join("global/pg_control").exists());
+
+    let emptied =
+        std::process::Command::new("find").arg(&data).args(["-mindepth", "1", "-delete"]).status();
+    assert!(emptied.unwrap().success());
+    west.follow().await;
+    west.catch_up_with(east).await;
+}
+
+#[tokio::test]
+#[ignore = "needs PostgreSQL"]
 async fn standby_that_is_ahead_of_the_new_primary_is_a_fork() {
     let Lab { east, west, .. } = &Lab::new(Style::Plain).await;
     west.catch_up_with(east).await;
