@@ -150,7 +150,9 @@ fn text(all: &[Listed], agent: &Path, shown: usize) -> String {
         text += "this host has set no files aside\n";
     } else if all.iter().any(|it| !it.files.is_empty()) {
         if all.iter().all(|it| it.moved.is_none()) {
-            text += &format!("to bring them back: biplane files restore {agent}\n");
+            text += &format!(
+                "to bring back those that the active plane lacks:\n  biplane files restore {agent}\n"
+            );
         }
         text += "A file stays here if the active plane has one of its name, even an older one.\n";
         text += "Compare the two, and copy this one there by hand if you want it.\n";

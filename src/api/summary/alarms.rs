@@ -2,6 +2,7 @@
 
 use biplane_kernel::controller::AlarmStatus;
 use biplane_kernel::ledger::AlarmKind;
+use biplane_model::ReasonKind;
 
 use super::{AlarmLabel, CurrentProblem, DETAILS_SHOWN, Finding, Kind, Severity, classes};
 
@@ -18,7 +19,9 @@ pub(super) fn assign(alarms: &[AlarmStatus], findings: &mut Vec<Finding>) {
         }
     }
     unexplained.sort_by_key(|it| !it.kind.wakes());
-    let kinds = classes(unexplained, |one, other| one.kind == other.kind);
+    let kinds = classes(unexplained, |one, other| {
+        one.kind == other.kind && is_about_files(one) == is_about_files(other)
+    });
     findings.extend(kinds.iter().map(|alike| of_kind(alike)));
 }
 
@@ -62,8 +65,8 @@ const fn severity(alarm: &AlarmStatus) -> Severity {
 fn of_kind(alike: &[&AlarmStatus]) -> Finding {
     let first = alike[0];
     let title = match alike.len() {
-        1 => format!("{}: {}", title(first.kind), first.subject),
-        number => format!("{}: {number} alarms", title(first.kind)),
+        1 => format!("{}: {}", title_of(first), first.subject),
+        number => format!("{}: {number} alarms", title_of(first)),
     };
     let severity = match first.kind {
         // The overview does not rank a group by its paths, so this one may be beyond the page.
@@ -95,8 +98,17 @@ fn of_kind(alike: &[&AlarmStatus]) -> Finding {
     finding
 }
 
+/// Returns whether an alarm only asks what becomes of files that are set aside. Replication works meanwhile.
+fn is_about_files(alarm: &AlarmStatus) -> bool {
+    alarm.reasons.reason("text", &alarm.text).is_kind(ReasonKind::StoreFilesWait)
+}
+
+fn title_of(alarm: &AlarmStatus) -> &'static str {
+    if is_about_files(alarm) { "Files set aside" } else { title(alarm.kind) }
+}
+
 pub(super) fn label(alarm: &AlarmStatus, problems: &[CurrentProblem]) -> AlarmLabel {
-    let title = title(alarm.kind).to_owned();
+    let title = title_of(alarm).to_owned();
     let cause = problems.iter().find(|it| it.alarms.contains(&alarm.id));
     AlarmLabel {
         id: alarm.id,

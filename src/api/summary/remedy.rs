@@ -224,7 +224,7 @@ impl Remedy {
             }
             Self::Compare => format!("{command} shows whether a switch would help"),
             Self::DecideOnFork { .. } => format!(
-                "save the transactions that you need; {command} says where they are, and asks before it discards them"
+                "save the transactions that you need; {command} says how, and asks before it discards them"
             ),
             Self::PassCheck(Some(check)) if !check.next.is_empty() => {
                 format!("{}; {command} shows every check", check.next)

@@ -252,6 +252,15 @@ fn announced_work_explains_the_missing_standby_but_no_outage() {
 }
 
 #[test]
+fn files_that_are_set_aside_are_no_fault_of_replication() {
+    let overview = overview(&[row("shop", "up", "up")]);
+    let text = reasons::store_files_wait(&"files", &"east", &45_u64);
+    let alarms = vec![alarm_saying(AlarmKind::Database, "fork of files on east", &text)];
+    let problems = Summary::of(&Facts::new(&overview, alarms, Scope::Cluster)).problems;
+    assert_eq!(problems[0].title, "Files set aside: fork of files on east");
+}
+
+#[test]
 fn stopped_gateway_is_the_headline() {
     let overview = overview(&[row("shop", "up", "up")]);
     let text = reasons::gateway_stays_away(&"front", &"rome");

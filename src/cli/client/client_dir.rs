@@ -49,7 +49,7 @@ impl DirSources {
         let cause = if matches!(dir.try_exists(), Ok(false)) { ": no such directory" } else { "" };
         Err(Failure::usage(
             format!("{} ({source}) has no {CLIENT_FILE}{cause}", dir.display()),
-            "use --dir DIR, or set BIPLANE_DIR, with the directory that `biplane init` created",
+            "use --dir DIR, or set BIPLANE_DIR, with the directory that `biplane init` created. If that is on another machine, run the command there",
         ))
     }
 }

@@ -33,7 +33,7 @@ struct Forked<'a> {
     plane: &'a PlaneName,
     fork: &'a Fork,
     #[serde(skip)]
-    is_files: bool,
+    engine: EngineKind,
 }
 
 pub(super) fn run(args: RejoinArgs, context: &Context) -> Result<Exit, Failure> {
@@ -44,7 +44,7 @@ pub(super) fn run(args: RejoinArgs, context: &Context) -> Result<Exit, Failure> 
         let forked = find(&groups, &name)?;
         eprint_line(consequences(&forked).trim_end());
         if !yes
-            && !super::is_confirmed(if forked.is_files {
+            && !super::is_confirmed(if forked.engine == EngineKind::Files {
                 "Set them aside?"
             } else {
                 "Discard them?"
@@ -75,13 +75,12 @@ fn find<'a>(groups: &'a [GroupStatus], name: &ServiceName) -> Result<Forked<'a>,
         .stores
         .iter()
         .find(|it| it.servers.get(plane).is_some_and(|it| it.fork.as_ref() == Some(fork)));
-    let is_files = store.is_some_and(|it| it.engine == EngineKind::Files);
     Ok(Forked {
         database: store.map_or(&database.name, |it| &it.name),
         group,
         plane,
         fork,
-        is_files,
+        engine: store.map_or(database.engine, |it| it.engine),
     })
 }
 
@@ -95,8 +94,8 @@ fn not_forked(group: &GroupName, database: &DatabaseSummary) -> Failure {
 }
 
 /// Describes what is discarded, and what remains of it.
-fn consequences(Forked { database, plane, fork, is_files, .. }: &Forked<'_>) -> String {
-    if *is_files {
+fn consequences(Forked { database, plane, fork, engine, .. }: &Forked<'_>) -> String {
+    if *engine == EngineKind::Files {
         return wrapped(
             &format!(
                 "{database} on {plane} has files that the active plane may lack. To become a standby again, it sets them aside."
@@ -109,10 +108,19 @@ fn consequences(Forked { database, plane, fork, is_files, .. }: &Forked<'_>) -> 
         transactions(fork.transactions)
     );
     let copy = match &fork.saved {
-        Some(path) => format!("That host keeps them in {}", printable(path)),
+        Some(path) => format!("That host will keep a copy in {}", printable(path)),
         None => "They are NOT saved. If you need them, back up that server first.".to_owned(),
     };
-    wrapped(&what, "") + &wrapped(&copy, "")
+    let mut text = wrapped(&what, "") + &wrapped(&copy, "");
+    if fork.transactions.is_none() {
+        text += &wrapped("A new installation that was never a standby also looks like this.", "");
+    } else if *engine == EngineKind::Postgresql {
+        // PostgreSQL's copy is raw WAL, and the rejoin overwrites the rows.
+        let how = "To read their rows, first start a copy of that server: see \"When the old primary returns\" in \
+                   docs/guides/postgresql.md";
+        text += &wrapped(how, "");
+    }
+    text
 }
 
 #[cfg(test)]
@@ -135,6 +143,7 @@ mod tests {
             assert_eq!((forked.group.as_str(), forked.plane.as_str()), ("shop", "west"));
             let text = consequences(&forked);
             assert!(text.contains("37 transactions") && text.contains("/srv/forks/f1"), "{text}");
+            assert!(text.contains("docs/guides/postgresql.md"), "{text}");
         }
         assert!(find(&groups, &name("other")).unwrap_err().what.contains("no database `other`"));
     }
@@ -144,6 +153,7 @@ mod tests {
         let groups = [group(&json!({ "role": "forked", "fork": { "id": "f1" } }))];
         let text = consequences(&find(&groups, &name("orders")).unwrap());
         assert!(text.contains("unknown number") && text.contains("NOT saved"), "{text}");
+        assert!(text.contains("never a standby"), "{text}");
     }
 
     #[test]

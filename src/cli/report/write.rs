@@ -46,6 +46,9 @@ pub(super) fn text(incident: &Incident) -> String {
     }
     if !table.is_empty() {
         let _ = write!(text, "\n{}", table.render());
+        if incident.outage {
+            text += "AFTER counts from the earliest time at which the fault can have begun.\n";
+        }
     }
     for located in &incident.located {
         let _ = writeln!(text, "{}", printable(&words(located)));

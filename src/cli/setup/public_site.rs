@@ -310,9 +310,11 @@ route = "web"
         let application = &self.options.application;
         let tables = application.agent_tables(host.ip, self.options.postgresql);
         let name = if application.moves_as_one() { "app" } else { "db" };
+        let host_name = &host.controller.name;
         format!(
             r#"# The agent on {site}. docs/reference/configuration.md explains every key.
 name = "{name}-{site}"
+host = "{host_name}"
 plane = "{site}"
 {access}
 data_dir = "/var/lib/biplane-agent"

@@ -350,7 +350,7 @@ impl Files {
             concerns.push(Concern::new(
                 ConcernKind::Warning,
                 text,
-                "run `biplane files list agent.toml` there",
+                "run `biplane files list /etc/biplane/agent.toml` there",
             ));
         }
         let limit = self.entry.borrow().as_ref().map(|it| it.max_loss.span());

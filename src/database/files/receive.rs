@@ -170,7 +170,7 @@ impl Files {
         if settled.set_aside > 0 {
             tracing::warn!(
                 path = name,
-                "{} file(s) that only this host had are set aside: `biplane files list agent.toml` shows them",
+                "{} file(s) that only this host had are set aside: `biplane files list /etc/biplane/agent.toml` shows them",
                 settled.set_aside
             );
         }

@@ -30,6 +30,7 @@ labelled! {
         PrecheckUnreachable = "precheck_unreachable",
         SkippedRule = "skipped_rule",
         SplitNeedsPaths = "split_needs_paths",
+        StoreFilesWait = "store_files_wait",
         SwitchoverStuck = "switchover_stuck",
         TargetNotUp = "target_not_up",
         WorkLasts = "work_lasts",
@@ -99,6 +100,7 @@ mod tests {
         let new = [
             ReasonKind::ApplicationBroken,
             ReasonKind::ApplicationNotStarted,
+            ReasonKind::StoreFilesWait,
             ReasonKind::WorkLasts,
         ];
         for kind in ReasonKind::ALL.into_iter().filter(|it| !new.contains(it)) {

@@ -61,7 +61,7 @@ const REJOIN: &[Step] = &[
     Do("on west 'grep -r --include=records.txt COMMIT /var/lib/biplane-agent'"),
     Page("postgresql"),
     InputOf("cp -a", "on west"),
-    Do("on west 'runuser -u postgres -- psql -p 5433 -Atc \"TABLE t\"' | grep -x 3"),
+    Do("on west 'runuser -u postgres -- psql -h /tmp -p 5433 -Atc \"TABLE t\"' | grep -x 3"),
     Do(
         "on west 'cd /; runuser -u postgres -- /usr/lib/postgresql/15/bin/pg_ctl -D ~postgres/lost stop'",
     ),

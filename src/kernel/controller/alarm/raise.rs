@@ -8,7 +8,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 use std::time::Duration;
 
-use biplane_model::{AlarmId, Collect as _, MemberId, Moment, pairs, reasons};
+use biplane_model::{AlarmId, Collect as _, MemberId, Moment, ReasonKind, pairs, reasons};
 use serde::{Deserialize, Serialize};
 
 use super::conditions::{AlarmKey, Conditions};
@@ -204,11 +204,10 @@ impl Alarming {
                 continue;
             }
             let since = *gone.entry(*id).or_insert(now);
-            let wait = if alarm.condition.kind == AlarmKind::Ask {
-                Duration::ZERO
-            } else {
-                limits::ALARM_CLEARS
-            };
+            // The wait is against flapping, which an answered request or ended work cannot do.
+            let is_final = alarm.condition.kind == AlarmKind::Ask
+                || alarm.condition.text.is_kind(ReasonKind::WorkLasts);
+            let wait = if is_final { Duration::ZERO } else { limits::ALARM_CLEARS };
             if now.since(since) >= wait {
                 cleared.push(*id);
             }

@@ -639,10 +639,10 @@ impl<'a> Inspector<'a> {
             ),
             (None, None) => format!("Biplane has no record of users on {standby}"),
         };
-        let advice = if served.is_some() {
-            ""
-        } else {
-            "`biplane drill start GROUP` sends them there and back"
+        let advice = match (served, left) {
+            (Some(_), _) => "",
+            (None, Some(_)) => "run `biplane drill start GROUP` while it has users",
+            (None, None) => "`biplane drill start GROUP` sends them there and back",
         };
         (served, Finding { advice, ..Finding::note(Users, text) })
     }

@@ -22,7 +22,8 @@ catalogue! {
     data_drill_unchecked(why) =
         "[{why}; ]data was not checked, because no test row was reported: that needs a working `mark` hook";
     data_fork(name, plane, extent, saved, next) =
-        "{name} on {plane} has {extent} that the primary lacks[, saved there in {saved}]: {next}";
+        "{name} on {plane} has {extent} that the primary lacks[, saved there in {saved}]: {next}"
+        => "{name} on {plane} has {extent} that the primary lacks: {next}[. That host will keep a copy in {saved}]";
     data_fork_counted(transactions) = "{transactions} transaction(s)";
     data_fork_discarded() = "it has permission to rejoin, and discards them";
     data_fork_uncounted() = "an unknown number of transactions";

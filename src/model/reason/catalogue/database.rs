@@ -52,7 +52,8 @@ catalogue! {
         "{name} on {plane} is not known to follow the primary on {primary}";
     database_target_silent(name, plane) = "no agent on {plane} has reported on {name}";
     database_transactions_lost(id, transactions, plane, saved) =
-        "{id} lost {transactions} transaction(s) that only {plane} had[; they are saved there in {saved}]";
+        "{id} lost {transactions} transaction(s) that only {plane} had[; they are saved there in {saved}]"
+        => "{id} lost {transactions} transaction(s) that only {plane} had[; that host will keep a copy in {saved}]";
     database_was_down(name, plane) = "the database {name} has failed on {plane}";
     hold_local_failover() = "Patroni is choosing another leader in the active site";
     hold_target_lacks_data(why) = "the move could lose data: {why}";
