@@ -58,7 +58,7 @@ pub(crate) fn run(files: &[PathBuf], strict: bool, context: &Context) -> Result<
     let mut reports = Vec::new();
     let mut words = String::new();
     for file in files {
-        let Checked { report, text } = check(&controller_file::find(file), strict);
+        let CheckedFile { report, text } = check(&controller_file::find(file), strict);
         words.push_str(&text);
         reports.push(report);
     }
@@ -113,12 +113,12 @@ pub(crate) fn tls_fault_of(file: &Path) -> Option<String> {
 }
 
 /// The result for one file, for `--json` and for the terminal.
-struct Checked {
+struct CheckedFile {
     report: FileReport,
     text: String,
 }
 
-fn check(file: &Path, strict: bool) -> Checked {
+fn check(file: &Path, strict: bool) -> CheckedFile {
     let name = file.display().to_string();
     let shown_name = printable(&name);
     let found = findings_of(file);
@@ -148,24 +148,24 @@ fn check(file: &Path, strict: bool) -> Checked {
                 notes.push(NO_CREDENTIALS.to_owned());
             }
             let report = FileReport { file: name, ok, faults: Vec::new(), warnings, notes };
-            Checked { report, text: words }
+            CheckedFile { report, text: words }
         }
         Err(ReadError::Invalid(faults)) | Ok(Findings { idle: Some(faults), .. }) => {
             let list = faults.list().iter().map(|fault| of_fault(&name, &faults, fault)).collect();
             let report = FileReport { file: name, faults: list, ..FileReport::default() };
-            Checked { report, text: format!("{faults}\n") }
+            CheckedFile { report, text: format!("{faults}\n") }
         }
         Err(unreadable) => unchecked(name, unreadable.into()),
     }
 }
 
 /// Reports a file whose contents could not be checked at all.
-fn unchecked(name: String, failure: Failure) -> Checked {
+fn unchecked(name: String, failure: Failure) -> CheckedFile {
     let text = format!("{failure}\n");
     let Failure { what, next: write, .. } = failure;
     let fault =
         FaultReport { file: None, line: None, column: None, path: String::new(), what, write };
-    Checked {
+    CheckedFile {
         report: FileReport { file: name, faults: vec![fault], ..FileReport::default() },
         text,
     }
@@ -387,7 +387,7 @@ mod tests {
             "kind = \"exec\"\nprogram = \"/opt/check\"",
             "kind = \"http\"\ntls = true\nca = \"/opt/ca.crt\"",
         ] {
-            let Checked { report, text: words } = check(&cluster_with(dir.path(), more), true);
+            let CheckedFile { report, text: words } = check(&cluster_with(dir.path(), more), true);
             assert!(report.ok && !words.contains("warning:"), "{words}");
             assert_eq!((report.warnings.len(), &report.warnings), (1, &report.notes));
             assert!(words.contains("  note: `services.web.checks.more"), "{words}");
