@@ -150,6 +150,8 @@ fn text(all: &[Listed], agent: &Path, shown: usize) -> String {
         text += "this host has set no files aside\n";
     } else if all.iter().any(|it| !it.files.is_empty()) {
         if all.iter().all(|it| it.moved.is_none()) {
+            text +=
+                "First delete from the set what must not come back, such as queues and indexes.\n";
             text += &format!(
                 "to bring back those that the active plane lacks:\n  biplane files restore {agent}\n"
             );

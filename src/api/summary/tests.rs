@@ -191,6 +191,21 @@ fn switchover_that_its_precheck_refused_is_no_rollback() {
 }
 
 #[test]
+fn recent_move_says_if_it_may_have_lost_writes() {
+    let mut page = overview(&[row("db", "up", "up")]);
+    for (bound, may_have_lost) in [(json!({ "at_most_ms": 10_000 }), true), (json!("none"), false)]
+    {
+        let mut moved = switchover("done", "fencing");
+        moved.handover.data = serde_json::from_value(json!({ "bound": bound })).unwrap();
+        page.switchovers = vec![moved];
+        let facts = Facts::new(&page, Vec::new(), Scope::Cluster);
+        let users = Summary::of(&Facts { now: Some(WallTime(105_000)), ..facts }).users;
+        assert!(users.contains("db moved to west"), "{users}");
+        assert_eq!(users.contains("`biplane report s9-0`"), may_have_lost, "{users}");
+    }
+}
+
+#[test]
 fn failures_during_a_switchover_do_not_suggest_another_one() {
     let rates = json!({ "per_minute": 600, "failed_per_minute": 150, "saved_per_minute": 0 });
     let mut page = overview(&[with(row("shop", "up", "up"), "users", rates)]);

@@ -5,6 +5,7 @@ use std::collections::BTreeSet;
 
 use biplane_kernel::controller::{GroupRow, SwitchoverRecord, UserRates};
 use biplane_kernel::switchover::State;
+use biplane_model::MaxLoss;
 
 use super::group::has_affected_users;
 use super::{Facts, counted};
@@ -117,7 +118,16 @@ fn recent_move(facts: &Facts<'_>) -> Option<String> {
         0 => "less than a minute".to_owned(),
         minutes => format!("{minutes} min"),
     };
-    Some(format!("{} moved to {} {when} ago{before}.", last.group, last.to))
+    let may_have_lost =
+        last.handover.data.as_ref().is_some_and(|it| it.bound != Some(MaxLoss::None));
+    let loss = may_have_lost
+        .then(|| format!(" It may have lost writes: see `biplane report {}`.", last.id));
+    Some(format!(
+        "{} moved to {} {when} ago{before}.{}",
+        last.group,
+        last.to,
+        loss.unwrap_or_default()
+    ))
 }
 
 fn route(GroupRow { plane, share, health, .. }: &GroupRow) -> String {

@@ -38,7 +38,7 @@ pub(crate) fn run(command: DatabaseCommand, context: &Context) -> Result<Exit, F
 }
 
 /// Finds the database `name`, or else that of the group `name`.
-fn named<'a>(
+pub(crate) fn named<'a>(
     groups: &'a [GroupStatus],
     name: &ServiceName,
 ) -> Result<(&'a GroupName, &'a DatabaseSummary), Failure> {

@@ -4,7 +4,7 @@ use std::io::IsTerminal as _;
 use std::time::Duration;
 
 use biplane_kernel::controller::Status;
-use biplane_model::{GroupName, nearest};
+use biplane_model::{GroupName, ServiceName, nearest};
 
 use crate::client::reach;
 use crate::exit::{Exit, Failure};
@@ -116,10 +116,13 @@ fn once(args: &StatusArgs, context: &Context) -> Result<Exit, Failure> {
 fn keep_only(status: &mut Status, group: &GroupName) -> Result<(), Failure> {
     let names = || status.groups.iter().map(|it| it.name.as_str());
     if !names().any(|name| name == group.as_str()) {
-        let next = nearest(group.as_str(), names()).map_or_else(
-            || "`biplane status` lists the groups".to_owned(),
-            |near| format!("did you mean `{near}`?"),
-        );
+        let database = ServiceName::new(group.as_str()).ok();
+        let owner = database.and_then(|it| crate::database::named(&status.groups, &it).ok());
+        let next = match (owner, nearest(group.as_str(), names())) {
+            (Some((owner, _)), _) => format!("that is a database: run `biplane status {owner}`"),
+            (None, Some(near)) => format!("did you mean `{near}`?"),
+            (None, None) => "`biplane status` lists the groups".to_owned(),
+        };
         return Err(Failure::failed(format!("there is no group `{group}`"), next));
     }
     retain_groups(status, |name| name == group);

@@ -115,7 +115,11 @@ pub(super) async fn evacuate_now(
     let sent = reach.client.post_json::<_, EvacuationBegun>(&path, &body, None).await;
     let id = sent.map_err(|error| Failure::unsettled(error, CHECK))?.body.evacuation;
     let last = until_over(reach, id, has_users(reach).await, json).await?;
-    judge(reach, &last, json).await.map(drop)
+    judge(reach, &last, json).await?;
+    if !json {
+        print(&format!("{id}: all groups have left {plane}\n"));
+    }
+    Ok(())
 }
 
 /// Without users, there is nothing to wait for after the last switchover.

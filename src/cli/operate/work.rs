@@ -18,6 +18,9 @@ use crate::{Context, block_on, output, print};
 /// Time for which `--end` waits for the site to return.
 const RETURN_WITHIN: Duration = Duration::from_secs(120);
 
+/// Number of times that `--end` looks for the work's ticket, a quarter of a second apart.
+const TICKET_POLLS: u32 = 12;
+
 /// Arguments of `biplane work`.
 #[derive(Clone, Debug, clap::Args)]
 pub struct WorkArgs {
@@ -53,6 +56,7 @@ async fn work(reach: &Reach, args: WorkArgs, json: bool) -> Result<Exit, Failure
     if end {
         until_back(reach, site, json).await?;
         announce().await?;
+        until_ticket_ends(reach, site).await;
         output(json, &body, || {
             format!("no work is announced at site {site} now; `biplane ready` shows its state\n")
         })?;
@@ -95,6 +99,21 @@ fn site_named<'a>(status: &'a Status, place: &str) -> Result<&'a SiteName, Failu
             format!("name one of {}", listed(sites)),
         )
     })
+}
+
+/// The leader reviews its alarms once a second. Until then, `status` would ask to end the work.
+async fn until_ticket_ends(reach: &Reach, site: &SiteName) {
+    let is_ticket = |it: &AlarmStatus| {
+        it.subject == site.as_str()
+            && it.reasons.reason("text", &it.text).is_kind(ReasonKind::WorkLasts)
+    };
+    for _ in 0..TICKET_POLLS {
+        let alarms = reach.client.get_json::<Vec<AlarmStatus>>("/v1/alarms").await;
+        if !alarms.is_ok_and(|it| it.iter().any(is_ticket)) {
+            return;
+        }
+        sleep(Duration::from_millis(250)).await;
+    }
 }
 
 /// Waits until the work explains no alarm, because each would page as soon as the work ends.

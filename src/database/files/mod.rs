@@ -89,6 +89,8 @@ struct Live {
     /// The error of the last copy from this host.
     failure: Option<String>,
     cannot_listen: Option<String>,
+    /// Why the key cannot be used. The other host then sees only a closed connection.
+    unusable_key: Option<String>,
     /// The paths that are empty on the source, and not here.
     emptied: BTreeSet<String>,
     /// The problem of a directory that has lost its marker.
@@ -325,13 +327,15 @@ impl Files {
 
     async fn inspect(&self) {
         let (trees, record) = (self.trees.clone(), self.record().unwrap_or_default());
+        let key = self.settings.key.clone();
         let found = blocking(move || {
+            let unusable_key = wire::Key::read(&key).err().map(|error| error.0);
             let sets =
                 Vec::from_iter(trees.iter().flat_map(|it| it.set_aside().unwrap_or_default()));
-            Ok((trees.iter().find_map(|it| Self::lost_marker(it, &record)), sets))
+            Ok((trees.iter().find_map(|it| Self::lost_marker(it, &record)), sets, unusable_key))
         });
         if let Ok(found) = found.await {
-            self.live(|it| (it.unmarked, it.set_aside) = found);
+            self.live(|it| (it.unmarked, it.set_aside, it.unusable_key) = found);
         }
     }
 
@@ -340,6 +344,10 @@ impl Files {
         concerns.extend(live.unmarked.iter().map(|why| Concern::new(ConcernKind::Loss, why, "")));
         concerns.extend(live.cannot_listen.iter().map(|why| {
             Concern::new(ConcernKind::Error, why, "free that port, or change `endpoints`")
+        }));
+        // No error, because a standby's complete copy can take over without the key.
+        concerns.extend(live.unusable_key.iter().map(|why| {
+            Concern::new(ConcernKind::Warning, why, "give both hosts the same file as `key`")
         }));
         concerns.extend(live.emptied.iter().map(|path| {
             let text = format!("{path} is empty on the active plane, so this host keeps its files");

@@ -323,3 +323,17 @@ async fn another_key_or_a_former_source_writes_nothing() {
     east.until("the refusal of the copy", has_failed("not the standby")).await;
     assert_eq!(west.read("late"), None);
 }
+
+#[tokio::test]
+async fn missing_key_is_named_until_it_is_installed() {
+    let address = Address::from(std::net::SocketAddr::from(([127, 0, 0, 1], 1)));
+    let west = Host::new(address.clone(), address);
+    let key = west.dir.path().join("key");
+    let names_key = |state: &DatabaseState| {
+        state.concerns.iter().any(|it| it.text.contains("cannot use the key"))
+    };
+    fs::remove_file(&key).unwrap();
+    west.until("the warning", names_key).await;
+    fs::write(&key, SECRET).unwrap();
+    west.until("the end of the warning", |state| !names_key(state)).await;
+}

@@ -133,7 +133,7 @@ def reboots(deployment, browsers, pager):
             time.sleep(40)
             require(browsers.are_served(3), f"users fail while {name} is off")
         deployment.shell(after.replace("work a ", f"work {name} "))
-        until("the ticket to end with the work", lambda: all(it["kind"] != "work" for it in deployment.get("/v1/alarms")), seconds=6)
+        require("Work is announced" not in deployment.biplane("status"), "the ticket outlasts the work")
     deployment.settle()
     return pager.judge(began, [0], "drills, and a reboot of each host")
 
