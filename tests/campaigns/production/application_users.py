@@ -16,6 +16,7 @@ from pyharness.steps import Failed, require
 
 SITE = f"https://{NAME}"
 PASSWORD = "a-long-test-password"
+PICTURES_AT_ONCE = 50
 
 
 @dataclass(frozen=True)
@@ -91,7 +92,10 @@ class Users:
         """Takes the path of each picture by its name, and returns the names of those that the site serves unchanged."""
         for name in paths:
             (self.dir / name).unlink(missing_ok=True)
-        self.run("sh", "-c", "curl -sS -K - || true", data="".join(f'url = "{SITE}{path}"\noutput = {name}\n' for name, path in paths.items()).encode())
+        downloads = [f'url = "{SITE}{path}"\noutput = {name}\n' for name, path in paths.items()]
+        # A long run has more pictures than one command can fetch within a user's patience.
+        for first in range(0, len(downloads), PICTURES_AT_ONCE):
+            self.run("sh", "-c", "curl -sS -K - || true", data="".join(downloads[first : first + PICTURES_AT_ONCE]).encode())
         return {name for name in paths if (self.dir / name).exists() and (self.dir / name).read_bytes() == picture(name)}
 
     def missing(self):

@@ -1,6 +1,6 @@
 """Keeps a real application running for hours. What Biplane uses must level off, and nobody may be paged.
 
-The limits on history are fixed, so a second group moves and drills without a pause until they are reached.
+The journal, the audit log and the backups get low limits. Those of the ledger are fixed, so a second group moves and drills without a pause.
 """
 
 import collections
@@ -38,7 +38,7 @@ group = "spare"
 east = ["{ADDRESS['east']}"]
 west = ["{ADDRESS['west']}"]
 """
-MORE_CONTROLLER = r"""sed -i '1i journal_mib = 2' /etc/biplane/controller.toml
+MORE_CONTROLLER = r"""sed -i '1i journal_mib = 16\naudit_mib = 2' /etc/biplane/controller.toml
 printf '%s\n' [backup] 'directory = "/var/backups/biplane"' 'interval = "1m"' 'keep = 3' >> /etc/biplane/controller.toml"""
 
 
@@ -128,11 +128,14 @@ def prove(deployment, users, seconds):
     for thread in chores.threads:
         thread.join()
     users.rest()
-    missing = users.missing()
     print(f"       {len(users.writes)} acts of users, {len(drills)} moves of the application, {len(serials) - 1} renewals by ACME; {dict(chores.done)}")
     passed = levels_off(samples) & pager.judge(began, [0], f"{seconds} seconds")
+    # This comes after the figures, so that a failure of the check does not lose them.
+    missing = users.missing()
     require(not users.errors and not missing, f"{len(users.errors)} acts failed: {users.errors[:8]}; missing: {missing[:8]}")
     require(not chores.errors, f"{len(chores.errors)} commands failed: {chores.errors[:8]}")
+    for site in SITE_OF.values():
+        require("journal cannot be written" not in deployment.on(site, "journalctl -o cat -u biplane-node"), "`journal_mib` is too low to be tested")
     require(len(serials) > 1 and len(drills) > 2, "the run was too short for a renewal and a scheduled drill")
     require(chores.done["move_spare_group"] > 2 * KEPT_SWITCHOVERS, "the history must be full after half of the run: make it longer")
     return passed
