@@ -1,5 +1,7 @@
 """Isolation drills and site drills in the reference deployment. A real loss of east then shows whether they told the truth."""
 
+import collections
+import itertools
 import json
 import random
 import ssl
@@ -20,6 +22,8 @@ from pyharness.steps import ROOT, require, run, until
 # The requests a second that the workers of small_shop.py can serve on west, and a load below that.
 CAPACITY = 20
 USUAL_RATE = 12
+# A gateway names a page after three clients, and one of the two gateways gets three of five.
+VISITORS = 5
 # Longer than any cache of planted.py.
 LONG_STAY = 170
 # The pages whose kind of dependency the guide lists under "What the drill cannot find".
@@ -115,7 +119,7 @@ def install(deployment):
 
 
 class Users:
-    """Each page has one visitor. /api/work has `rate` new users a second, who try three times."""
+    """Each page has a few visitors. /api/work has `rate` new users a second, who try three times."""
 
     def __init__(self, authority):
         self.tls, self.rate, self.visits_pages = ssl.create_default_context(cafile=authority), 0, True
@@ -123,12 +127,12 @@ class Users:
         self.addresses = [f"{ADDRESS['users'].rpartition('.')[0]}.{number}" for number in range(20, 120)]
         run("ip", "-batch", "-", input="".join(f"address add {it}/32 dev eth0\n" for it in self.addresses))
         self.idle = []
-        for name, address in zip(self.pages, self.addresses):
-            in_background(self.visit, name, Client(self.tls, address))
+        for number, name in enumerate(self.pages):
+            in_background(self.visit, name, [Client(self.tls, it) for it in self.addresses[VISITORS * number :][:VISITORS]])
         in_background(self.arrive)
 
-    def visit(self, name, client):
-        while True:
+    def visit(self, name, clients):
+        for client in itertools.cycle(clients):
             time.sleep(0.7)
             if self.visits_pages:
                 self.pages[name].append(send(client, "GET", f"/api/{name}"))
@@ -208,6 +212,8 @@ def judge_pages(deployment, short, long):
 
 
 def judge_load(deployment, users):
+    # Half of the kept connections lead to the lost gateway, and their timeouts say nothing about west's capacity.
+    users.idle.clear()
     passed = True
     for rate in USUAL_RATE, 1.5 * CAPACITY, 4 * CAPACITY:
         requests = users.work_at(rate, 30)
@@ -215,6 +221,7 @@ def judge_load(deployment, users):
         verdicts = [it["planes"]["west"]["verdict"] for group in deployment.get("/v1/status")["groups"] for it in group["services"]]
         is_enough = served >= 0.8 * CAPACITY if rate > CAPACITY else not any(it.has_failed for it in requests)
         is_ok = is_enough and set(verdicts) == {"up"}
-        print(f"{'ok' if is_ok else 'FAILED':6} {rate:g} users a second sent {len(requests) / 30:.0f} requests, and west served {served:.1f}; {verdicts}")
+        statuses = dict(collections.Counter(it.status for it in requests))
+        print(f"{'ok' if is_ok else 'FAILED':6} {rate:g} users a second sent {len(requests) / 30:.0f} requests, and west served {served:.1f}; {statuses}; {verdicts}")
         passed &= is_ok
     return passed
