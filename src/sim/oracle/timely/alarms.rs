@@ -6,7 +6,7 @@ use std::time::Duration;
 use biplane_kernel::lease::Rejoin;
 use biplane_kernel::ledger::{AlarmKind, AskState, Condition, Evidence, Ledger, Mode};
 use biplane_kernel::shift;
-use biplane_kernel::switchover::State;
+use biplane_kernel::switchover::{Kind, State};
 use biplane_model::{DatabaseRole, Verdict};
 
 use super::{Duties, Subject};
@@ -14,7 +14,7 @@ use crate::action::Outsider;
 use crate::cluster::PLANES;
 use crate::database::DatabaseTrouble;
 use crate::oracle::Review;
-use crate::oracle::review::time_to_decide;
+use crate::oracle::review::{switchovers_of, time_to_decide};
 use crate::paths::PathState;
 use crate::troubles::{Trouble, Troubles};
 use crate::workload::GROUP;
@@ -23,6 +23,9 @@ use crate::workload::GROUP;
 const SITE_WAIT: u64 = 10;
 /// Most alarms start when their cause has lasted for this long.
 const RAISED_AFTER: Duration = Duration::from_secs(2);
+/// For this long after a planned move, the failed checks of its followers raise no alarm
+/// (`docs/guides/holding-users.md`).
+const FOLLOWERS_RECOVER: Duration = Duration::from_secs(15);
 
 fn open(ledger: &Ledger) -> impl Iterator<Item = &Condition> {
     ledger.alarms_kept().open.values().map(|it| &it.condition)
@@ -109,6 +112,16 @@ impl Subject<'_> {
         }
     }
 
+    /// Returns whether a planned move of the group that this one follows may explain its failed checks.
+    fn is_recovering_from_move_of_leader(&self) -> bool {
+        let Some(leader) = &self.settings.follows else { return false };
+        let planned =
+            switchovers_of(self.ledger, leader).next().filter(|it| it.kind == Kind::Planned);
+        planned
+            .and_then(|it| it.steps.last())
+            .is_some_and(|it| self.now < it.at + FOLLOWERS_RECOVER)
+    }
+
     fn alarms_of_policy(&self, duties: &mut Duties) {
         let mut owe = |kind, why| self.owe_alarm(duties, &[kind], RAISED_AFTER, why);
         let (ledger, policy, standby) = (self.ledger, &self.settings.policy, 1 - self.active);
@@ -192,6 +205,7 @@ impl Subject<'_> {
         let start = self.settings.exclusive.map(|it| it.start).unwrap_or_default();
         if (0..2).any(|plane| self.has_users(plane) && self.is_dead(plane))
             && !self.has_alarm(&[Ask, Failover, Held, Stuck])
+            && !self.is_recovering_from_move_of_leader()
         {
             let limit = time_to_raise(self.review, troubles) + moving + start + seconds(2);
             duties.add(limit, format!("{name} has no alarm, although a plane with users is dead"));
