@@ -68,7 +68,7 @@ pub(super) fn apply_command(l: &mut Ledger, e: &mut Entry, command: Command) {
     match command {
         Command::Tick {} | Command::Slow { .. } => {}
         Command::RewindTime { to } => rewind_time(l, e, to),
-        Command::Raise { ruleset } => raise_ruleset(l, ruleset),
+        Command::Raise { ruleset } => raise_ruleset(l, e, ruleset),
         Command::Upgrade(it) => once(l, e, it.request, |l, e| finish_upgrade(l, e, it)),
         Command::Configure(cluster) => configure(l, e, *cluster),
         Command::Reconfigure(it) => once(l, e, it.request, |l, e| reconfigure(l, e, it)),
