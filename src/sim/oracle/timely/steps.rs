@@ -59,6 +59,9 @@ impl Subject<'_> {
             && (drill.kind == DrillKind::Outage || drill.kind.injects())
             && self.route.share == 0;
         let is_away = drill.state == drill::State::Away && home != to;
+        // A freeze holds a group with `two_persons` only in an outage, which one person may end.
+        let ignores_freeze =
+            self.settings.two_persons && self.is_healthy(to) && !self.ledger.has_outage(self.name);
         let may_rest = self.settings.hooks.wake.is_some() || self.settings.database.is_some();
         if self.is_dead(home) && (awaits_decision || (is_away && !may_rest)) {
             owe(Duration::ZERO, "the plane that it began on is dead");
@@ -69,7 +72,7 @@ impl Subject<'_> {
         } else if is_away
             && drill.missed == 0
             && self.is_open(home)
-            && (!is_frozen || (self.settings.two_persons && self.is_healthy(to)))
+            && (!is_frozen || ignores_freeze)
         {
             let is_blocked = self.troubles.has(Trouble::GatewayPath(to, PathState::Blocked));
             if self.is_dead(to) {
