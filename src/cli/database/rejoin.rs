@@ -113,7 +113,9 @@ fn consequences(Forked { database, plane, fork, engine, .. }: &Forked<'_>) -> St
     };
     let mut text = wrapped(&what, "") + &wrapped(&copy, "");
     if fork.transactions.is_none() {
-        text += &wrapped("A new installation that was never a standby also looks like this.", "");
+        let why = "Biplane cannot count them. Unless that server is a new installation that has never had users, \
+                   assume that they are real writes.";
+        text += &wrapped(why, "");
     } else if *engine == EngineKind::Postgresql {
         // PostgreSQL's copy is raw WAL, and the rejoin overwrites the rows.
         let how = "To read their rows, first start a copy of that server: see \"When the old primary returns\" in \

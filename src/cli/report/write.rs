@@ -25,7 +25,7 @@ fn title(incident: &Incident) -> String {
 
 fn words(located: &FailedService) -> String {
     let FailedService { service, plane, seen_by } = located;
-    format!("{service} was down on {plane}, as seen by {}", seen_by.join(", "))
+    format!("{service} failed its checks on {plane}, as seen by {}", seen_by.join(", "))
 }
 
 /// Renders the report for a terminal.
@@ -152,7 +152,7 @@ pub(super) fn html(incident: &Incident, chart: &str) -> String {
         body.push_str("</table>\n");
     }
     if !incident.located.is_empty() {
-        body.push_str("<h2>What was down</h2>\n<ul>\n");
+        body.push_str("<h2>What failed</h2>\n<ul>\n");
         for located in &incident.located {
             let _ = writeln!(body, "<li>{}</li>", page::text(&words(located)));
         }

@@ -329,7 +329,7 @@ impl Files {
         let (trees, record) = (self.trees.clone(), self.record().unwrap_or_default());
         let key = self.settings.key.clone();
         let found = blocking(move || {
-            let unusable_key = wire::Key::read(&key).err().map(|error| error.0);
+            let unusable_key = wire::read_seed(&key).err().map(|error| error.0);
             let sets =
                 Vec::from_iter(trees.iter().flat_map(|it| it.set_aside().unwrap_or_default()));
             Ok((trees.iter().find_map(|it| Self::lost_marker(it, &record)), sets, unusable_key))

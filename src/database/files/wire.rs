@@ -68,19 +68,26 @@ pub(super) struct Key {
     server: Arc<ServerConfig>,
 }
 
+fn unusable(file: &Path, why: impl std::fmt::Display) -> EngineError {
+    EngineError(format!("cannot use the key {}: {why}", file.display()))
+}
+
+/// Reads the file of the shared secret, and returns the seed from which both hosts derive their [`Key`].
+pub(super) fn read_seed(file: &Path) -> Result<[u8; 32], EngineError> {
+    let text = std::fs::read_to_string(file).map_err(|error| unusable(file, error))?;
+    let secret = text.trim_start_matches('\u{feff}').trim();
+    if secret.len() < SECRET_MIN {
+        return Err(unusable(
+            file,
+            "it is too short; write the output of `openssl rand -hex 32` into it, the same on both hosts",
+        ));
+    }
+    Ok(Sha256::digest(secret).into())
+}
+
 impl Key {
     pub(super) fn read(file: &Path) -> Result<Self, EngineError> {
-        let unusable = |why: &dyn std::fmt::Display| {
-            EngineError(format!("cannot use the key {}: {why}", file.display()))
-        };
-        let text = std::fs::read_to_string(file).map_err(|error| unusable(&error))?;
-        let secret = text.trim_start_matches('\u{feff}').trim();
-        if secret.len() < SECRET_MIN {
-            return Err(unusable(
-                &"it is too short; write the output of `openssl rand -hex 32` into it, the same on both hosts",
-            ));
-        }
-        Self::of_seed(&Sha256::digest(secret)).map_err(|error| unusable(&error))
+        Self::of_seed(&read_seed(file)?).map_err(|error| unusable(file, error))
     }
 
     fn of_seed(seed: &[u8]) -> Result<Self, Box<dyn std::error::Error>> {

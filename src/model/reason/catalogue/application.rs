@@ -22,8 +22,8 @@ catalogue! {
     store_files_set_aside(id, files, plane, saved) =
         "after {id}, {files} file(s) that only {plane} had were set aside[ there in {saved}]";
     store_files_wait(name, plane, files) =
-        "{name} on {plane} had {files} file(s) that the active plane lacks, and has set them aside: on that host, run \
-         `biplane files list /etc/biplane/agent.toml`, and then restore or discard them";
+        "{name} on {plane} has set aside {files} file(s) that the active plane lacked: on that host, run \
+         `biplane files list /etc/biplane/agent.toml`, and restore or discard those that are left";
     store_loss(name, loss) = "of {name}, {loss}";
     store_not_reported(name, plane) = "the agent on {plane} does not report on {name}: add [databases.{name}] to its agent.toml, and restart it";
 }
