@@ -10,13 +10,14 @@ use std::time::Duration;
 
 use biplane_kernel::controller::View;
 use biplane_kernel::health;
+use biplane_kernel::lease::{GroupLease, RegistrationState};
 use biplane_kernel::ledger::{
     Command, Evidence, FAILBACK, Group, Ledger, Mode, RULESET, SPLIT, SetbackKind, ShiftControl,
     is_take_back,
 };
 use biplane_kernel::shift::{self, Shift};
 use biplane_kernel::switchover::{State, Step, Switchover};
-use biplane_model::{GroupName, LedgerTime, ShiftId, Verdict};
+use biplane_model::{Epoch, GroupName, LedgerTime, ShiftId, Verdict};
 
 use super::review::{Failures, is_move, switchovers_of, time_of};
 use super::{Book, Committed, Finding, Oracle};
@@ -37,6 +38,8 @@ pub(super) struct Premature {
     skipped_at: u64,
     /// The log index at which an operator last excluded or included a plane.
     drained_at: u64,
+    /// For each group, the last lease under which a gateway served it while its plane had no agent.
+    served_without_agent: BTreeMap<GroupName, Epoch>,
 }
 
 /// Two successive states of one group under one configuration. A fact of both also held in between.
@@ -50,6 +53,8 @@ struct Change<'a> {
     is_skipped: bool,
     /// Whether an operator has excluded or included a plane.
     has_drain: bool,
+    /// The last lease under which a gateway served the group while its plane had no agent.
+    served_without_agent: Option<Epoch>,
 }
 
 impl Change<'_> {
@@ -81,7 +86,10 @@ impl Premature {
         let Change { before, now, group, settings, .. } = change;
         let target = now.config()?.plane_index(&new.to)?;
         let is_failback = new.by == FAILBACK && !is_take_back(new);
-        if (is_failback || new.kind.by_ballots())
+        // A failback prefers a flapping plane to one that fails.
+        let is_optional = is_failback
+            && change.always(|it| !it.sum(group, 1 - target, Evidence::Reports).fails());
+        if (is_optional || new.kind.by_ballots())
             && self.failures.surely_flaps(now, group, target, now.time())
         {
             return Some("its target has reached the flap limit");
@@ -204,6 +212,17 @@ fn repeated_trial(Change { before, now, group, .. }: Change<'_>) -> Option<Strin
     is_repeated.then(|| format!("the trial of {} is repeated too early", new.to))
 }
 
+/// Returns the epoch of the lease, if its plane has live holders that act under it, and all its live holders are gateways.
+fn served_without_agent(lease: &GroupLease) -> Option<Epoch> {
+    let (plane, epoch) = lease.active()?;
+    let mut live = lease
+        .seats()
+        .iter()
+        .filter(|(holder, it)| holder.plane == *plane && it.standing == RegistrationState::Live {});
+    (live.clone().all(|(_, it)| it.gateway) && live.any(|(_, it)| it.acts == Some(epoch)))
+        .then_some(epoch)
+}
+
 /// Returns whether a switchover is stuck before its target's start or its verification has timed out.
 fn gave_up_early(change: Change<'_>, switchover: &Switchover) -> Option<bool> {
     let (step, limit) = match switchover.stuck_in? {
@@ -264,9 +283,15 @@ impl Oracle for Premature {
                 settings,
                 is_skipped: self.skipped_at > before.index(),
                 has_drain: self.drained_at > before.index(),
+                served_without_agent: self.served_without_agent.get(group).copied(),
             };
             self.judge(change)?;
             change.broken_condition().or_else(|| repeated_trial(change)).map_or(Ok(()), Err)?;
+        }
+        for (group, lease) in now.tenures() {
+            if let Some(epoch) = served_without_agent(lease) {
+                self.served_without_agent.insert(group.clone(), epoch);
+            }
         }
         self.failures.note(before, now);
         Ok(())

@@ -121,6 +121,8 @@ impl Change<'_> {
             agents.clone().any(|(_, it)| it.standing == RegistrationState::Live {})
                 && agents.all(|(_, it)| it.acts != last.epoch)
         };
+        // The leader may have proposed the route then, before an agent's registration was applied.
+        let was_served = self.served_without_agent.is_some_and(|it| Some(it) == last.epoch);
         let is_too_far_behind = |ledger: &Ledger| {
             let lag = ledger.groups().get(group).and_then(|it| it.lag.as_ref());
             let limit = self.settings.hooks.replication.as_ref().map(|it| it.max_lag + it.within);
@@ -130,7 +132,10 @@ impl Change<'_> {
             && self.before.tenure(group)?.active().is_some_and(|(on, _)| on != to);
         first_broken([
             (
-                takes(Step::Routed) && last.skipped == was.skipped && self.always(awaits_agent),
+                takes(Step::Routed)
+                    && last.skipped == was.skipped
+                    && !was_served
+                    && self.always(awaits_agent),
                 "moves the users before an agent has started the service",
             ),
             (
