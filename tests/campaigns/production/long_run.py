@@ -1,10 +1,12 @@
 """Keeps a real application running for hours. What Biplane uses must level off, and nobody may be paged.
 
-The journal, the audit log and the backups get low limits. Those of the ledger are fixed, so a second group moves and drills without a pause.
+The journal, the audit log and the backups get low limits. Those of the ledger are fixed, so a second group moves and drills without a pause, and
+further groups fill the largest table in the first half of the run.
 """
 
 import collections
 import itertools
+import threading
 import time
 
 from hosts import ADDRESS, SITE_OF
@@ -14,30 +16,35 @@ from pyharness.steps import Failed, require
 
 # The authority's certificates last so many seconds, so the gateways renew theirs every 10 minutes.
 CERTIFICATE_SECONDS = 900
-KEPT_SWITCHOVERS = 1_000
+# The ledger remembers the idempotency keys of so many switchovers (`OUTCOMES_KEPT`). Memory grows until it has them all.
+KEPT_KEYS = 10_000
+FILLERS = [f"filler{number}" for number in range(8)]
 REPORT_SECONDS = 300
 UNITS = {"biplane-node": "/var/lib/biplane /var/backups/biplane", "biplane-gateway": "/var/lib/biplane-gateway/", "biplane-database-agent": "/var/lib/biplane-agent/"}
 # A figure has levelled off if its peak in the last quarter exceeds that of the quarter before by at most a tenth, and this much.
 SLACK = {"memory, kB": 2_048, "disk, kB": 1_024, "open files": 10, "log, bytes a sample": 20_000}
 
-MORE_CLUSTER = f"""
+MORE_CLUSTER = """
 [groups.app.drill]
 at = "*/10 * * * *"
 stay = "10s"
-
-[services.spare]
+""" + "".join(
+    f"""
+[services.{group}]
 endpoints = {{ east = "{ADDRESS['east']}:7400", west = "{ADDRESS['west']}:7400" }}
 checks.port.kind = "tcp"
 
-[groups.spare]
-services = ["spare"]
+[groups.{group}]
+services = ["{group}"]
 cooldown = "1s"
 
-[zones."gslb.example.com".names."spare.gslb.example.com"]
-group = "spare"
+[zones."gslb.example.com".names."{group}.gslb.example.com"]
+group = "{group}"
 east = ["{ADDRESS['east']}"]
 west = ["{ADDRESS['west']}"]
 """
+    for group in ["spare", *FILLERS]
+)
 MORE_CONTROLLER = r"""sed -i '1i journal_mib = 16\naudit_mib = 2' /etc/biplane/controller.toml
 printf '%s\n' [backup] 'directory = "/var/backups/biplane"' 'interval = "1m"' 'keep = 3' >> /etc/biplane/controller.toml"""
 
@@ -47,20 +54,37 @@ class Chores:
 
     def __init__(self, deployment, end):
         self.deployment, self.end = deployment, end
-        self.done, self.errors = collections.Counter(), []
+        self.done, self.errors, self.counting = collections.Counter(), [], threading.Lock()
         self.cooldowns = itertools.count(2)
         pauses = {self.move_spare_group: 0, self.change_configuration: 45, self.renew_controllers: 600}
         self.threads = [in_background(self.repeat, chore, pause) for chore, pause in pauses.items()]
+        self.threads += [in_background(self.fill, group) for group in FILLERS]
+
+    def attempt(self, chore, *arguments):
+        try:
+            chore(*arguments)
+            with self.counting:
+                self.done[chore.__name__] += 1
+        except Failed as error:
+            self.errors.append(f"{time.strftime('%T')} {error!s:.400}")
+            time.sleep(5)
 
     def repeat(self, chore, pause):
         while time.time() + pause < self.end:
             time.sleep(pause)
-            try:
-                chore()
-                self.done[chore.__name__] += 1
-            except Failed as error:
-                self.errors.append(f"{time.strftime('%T')} {error!s:.400}")
-                time.sleep(5)
+            self.attempt(chore)
+
+    def fill(self, group):
+        """Makes a group's share of `KEPT_KEYS` switchovers, spread over the first third of the run."""
+        began, share = time.time(), KEPT_KEYS // len(FILLERS)
+        for number in range(share):
+            time.sleep(max(0, began + (self.end - began) / 3 * number / share - time.time()))
+            if time.time() > (began + self.end) / 2:
+                return
+            self.attempt(self.move_filler, group)
+
+    def move_filler(self, group):
+        self.deployment.biplane(f"switch {group}")
 
     def move_spare_group(self):
         self.deployment.biplane("switch spare")
@@ -84,7 +108,9 @@ def sample(deployment, logged):
     for site, (unit, directories) in itertools.product(SITE_OF.values(), UNITS.items()):
         if site == "third" and unit != "biplane-node":
             continue
-        script = f"""pid=$(systemctl show --value -p MainPID {unit}); awk '/^RssAnon/ {{ print $2 }}' /proc/$pid/status
+        # A backup takes much memory for a moment. The median of three readings keeps that chance out of the quarters' peaks.
+        script = f"""pid=$(systemctl show --value -p MainPID {unit})
+            for pause in 2 2 0; do awk '/^RssAnon/ {{ print $2 }}' /proc/$pid/status; sleep $pause; done | sort -n | sed -n 2p
             du -skc {directories} 2>/dev/null | awk 'END {{ print $1 }}'; ls /proc/$pid/fd | wc -l; journalctl -o cat -u {unit} | wc -c"""
         *values, log = map(int, deployment.on(site, script).split())
         process = f"{unit} at {site}"
@@ -119,12 +145,12 @@ def prove(deployment, users, seconds):
         for key, value in sample(deployment, logged):
             samples[key].append(value)
         serials.add(deployment.shell(f"openssl s_client -connect {ADDRESS['east']}:443 </dev/null 2>/dev/null | openssl x509 -noout -serial"))
-        drills |= {it["id"] for it in deployment.get("/v1/switchovers") if it["group"] == "app"}
+        drills |= {it["id"] for it in deployment.get("/v1/switchovers?group=app")}
         if time.time() > next_report:
             next_report += REPORT_SECONDS
             errors = users.errors + chores.errors
             print(f"       {time.time() - began:.0f} s: {len(users.writes)} acts, {len(drills)} moves, {dict(chores.done)}; {len(errors)} errors {errors[-2:]}", flush=True)
-        time.sleep(30)
+        time.sleep(5)
     for thread in chores.threads:
         thread.join()
     users.rest()
@@ -137,5 +163,5 @@ def prove(deployment, users, seconds):
     for site in SITE_OF.values():
         require("journal cannot be written" not in deployment.on(site, "journalctl -o cat -u biplane-node"), "`journal_mib` is too low to be tested")
     require(len(serials) > 1 and len(drills) > 2, "the run was too short for a renewal and a scheduled drill")
-    require(chores.done["move_spare_group"] > 2 * KEPT_SWITCHOVERS, "the history must be full after half of the run: make it longer")
+    require(chores.done["move_filler"] == KEPT_KEYS, "the history must be full after half of the run: make it longer")
     return passed
