@@ -155,8 +155,7 @@ mod tests {
         let groups = [group(&json!({ "role": "forked", "fork": { "id": "f1" } }))];
         let text = consequences(&find(&groups, &name("orders")).unwrap());
         assert!(text.contains("unknown number") && text.contains("NOT saved"), "{text}");
-        assert!(text.contains("cannot count them") && text.contains("real writes"), "{text}");
-        assert!(text.contains("never a standby"), "{text}");
+        assert!(text.contains("new installation") && text.contains("real writes"), "{text}");
     }
 
     #[test]
