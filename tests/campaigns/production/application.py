@@ -127,6 +127,10 @@ def site_loss(deployment, users):
     for name in {it["id"] for it in sets if it["files"]}:
         deployment.on(site, f"biplane files discard /etc/biplane/agent.toml {name}")
     deployment.settle()
+    status = " ".join(deployment.biplane("status", code=None).split())
+    require("It may have lost writes" in status, f"the status does not name the loss: {status}")
+    hint = deployment.shell("biplane --dir prod status db 2>&1", code=1)
+    require("biplane status app" in hint, f"the status of a database does not name its group: {hint}")
     users.writes, users.errors = [it for it in users.writes if it not in left], []
     print(f"ok     the loss of {site}: served after {min(served) - struck:.1f} s; {len(missing)} writes were missing, and {len(left)} after the restore")
 
