@@ -116,6 +116,7 @@ impl Leader {
         // A configuration change closes the open confirmation rounds without a result, so the
         // prechecks must start over.
         (self.prechecks, self.verifying) = (Prechecks::default(), Verifying::default());
+        self.fencing.forget_rounds();
         self.resume(cx);
     }
 
@@ -170,6 +171,9 @@ impl Leader {
             Refused::Step(id, event) => self.steps.on_refused(id, event),
             Refused::Question => {
                 self.questions.on_refused();
+                // Switchovers must not take the lack of their round for the observers' silence.
+                self.prechecks.forget_rounds();
+                self.fencing.forget_rounds();
                 self.resume(cx);
             }
             // This leader cannot have proposed an entry or command that this version cannot read.

@@ -58,6 +58,11 @@ impl Fencing {
         self.asked.remove(&id);
     }
 
+    /// Makes the next round of every switchover count as its first.
+    pub(crate) fn forget_rounds(&mut self) {
+        self.asked.clear();
+    }
+
     pub(crate) fn wait_until(&mut self, id: SwitchoverId, due: Moment) {
         self.waiting.insert(id, due);
     }

@@ -48,6 +48,11 @@ impl Prechecks {
         self.behind.remove(&id);
     }
 
+    /// Lets every switchover request another confirmation round.
+    pub(crate) fn forget_rounds(&mut self) {
+        self.asked.clear();
+    }
+
     /// Returns whether this stage of the hold has yet to be proposed, and notes that it is.
     pub(crate) fn proposes_hold(&mut self, id: SwitchoverId, stage: HoldStage) -> bool {
         // The health votes may expire during the hold.
