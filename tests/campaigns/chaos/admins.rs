@@ -66,11 +66,13 @@ impl Admin {
             60..84 => self.switch(group),
             84..94 => {
                 // Freeze only briefly, because a frozen group does not fail over.
-                self.turn(|on, reason| AdminRequest::Freeze { group, on, reason });
+                let read = AdminRequest::Group { group };
+                self.turn(|on, reason| AdminRequest::Freeze { group, on, reason }, &read);
             }
             _ => {
                 let plane = self.rng.place(2);
-                self.turn(|on, reason| AdminRequest::Drain { plane, on, reason });
+                let read = AdminRequest::Planes;
+                self.turn(|on, reason| AdminRequest::Drain { plane, on, reason }, &read);
             }
         }
         self.rest(40, 250);
@@ -111,9 +113,12 @@ impl Admin {
         self.ask(AdminRequest::Switch { group, base, to: 1 - plane, forced, reason });
     }
 
-    fn turn(&mut self, make: impl Fn(bool, String) -> AdminRequest) {
+    /// Turns a freeze or a drain on and off again. `read` is a request that shows it.
+    fn turn(&mut self, make: impl Fn(bool, String) -> AdminRequest, read: &AdminRequest) {
         let reason = self.reason();
         self.ask(make(true, reason));
+        // A stale read is most likely right after a change, while other controllers have yet to apply it.
+        self.ask(read.clone());
         self.rest(50, 400);
         // Retry until the cluster confirms that the freeze or drain is lifted. If it stayed in
         // force, it would block later switchovers.

@@ -152,14 +152,25 @@ def planned_while_lagging(lab, old, new):
     """The last rows cannot reach the standby. The switchover may wait or return, but not go on without them."""
     # A standby that lags earlier would end the move before it stops the primary. So the link breaks after the standby has
     # caught up, while the paused agent has yet to stop the writes.
-    logged = len(lab.sites.log("third"))
-    lab.command("switch", GROUP, "--to", new, "--no-wait")
-    until("the fence", lambda: "fencing" in lab.sites.log("third")[logged:], every=0.002)
-    with lab.sites.paused(f"agent-{old}"):
-        lab.sites.cut_link(lab.engine.port)
-        time.sleep(0.3)
-    time.sleep(LONG_ENOUGH)
-    lab.sites.heal()
+    for _ in range(5):
+        logged = len(lab.sites.log("third"))
+        lab.command("switch", GROUP, "--to", new, "--no-wait")
+        until("the fence", lambda: "fencing" in lab.sites.log("third")[logged:], every=0.002)
+        with lab.sites.paused(f"agent-{old}"):
+            lab.sites.cut_link(lab.engine.port)
+            cut = time.monotonic()
+            time.sleep(0.3)
+        resumed = time.monotonic()
+        time.sleep(LONG_ENOUGH)
+        lab.sites.heal()
+        # Synchronous replication acknowledges nothing without the link.
+        if not lab.max_loss or any(it.server == old and cut < it.sent < resumed for it in list(lab.clients.writes)):
+            return
+        lab.note("the agent had stopped the writes before its pause, so this move has tested nothing")
+        lab.settle()
+        if lab.primary == new:
+            old, new = new, old
+    require(False, "the agent always stopped the writes before its pause: repeat this on a quieter machine")
 
 
 def behind_then_power_loss(lab, old, new):
