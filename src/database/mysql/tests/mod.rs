@@ -148,8 +148,9 @@ async fn failover_applies_the_relay_log_and_old_primary_is_counted_and_cloned_ov
     assert_eq!(String::from_utf8_lossy(&saved).matches("\nCOMMIT/*!*/;").count(), 7);
 
     // An interrupted copy is never promoted, and is taken up again by the next agent.
-    east.sql("SET GLOBAL clone_max_data_bandwidth = 1").await;
     let is_copying = async || {
+        // The link paces the copy. Under `clone_max_data_bandwidth`, it can end within a second.
+        west.link.cut_after(100_000);
         let state = east.engine.state().await;
         state.role == Rejoining
             && state.note.is_some_and(|it| it.contains(" MB") && !it.contains(": 0 of"))
@@ -160,9 +161,9 @@ async fn failover_applies_the_relay_log_and_old_primary_is_counted_and_cloned_ov
     }
     let engine = east.engine_with(|_| {});
     engine.fence().await.unwrap();
-    east.sql("SET GLOBAL clone_max_data_bandwidth = 0").await;
     assert_eq!(engine.state().await.role, Rejoining);
     assert!(engine.activate(&east.topology).await.unwrap_err().0.contains("incomplete"));
+    west.link.mend();
     engine.follow(&east.topology, None).await.unwrap();
     let state = engine.state().await;
     assert_eq!((state.role, state.streaming, state.fork), (Standby, true, Some(fork)));
