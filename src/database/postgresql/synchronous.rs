@@ -19,6 +19,10 @@ const SETTING: &str = "synchronous_standby_names";
 /// Time in which PostgreSQL must apply a changed setting.
 const RELOAD_TIME: Duration = Duration::from_secs(5);
 
+/// Time that the other agent gets to give the standby its name. Both agents begin together when they
+/// adopt a database.
+const RENAME_TIME: Duration = Duration::from_secs(4);
+
 /// Lists the values of `synchronous_commit` with which a commit does not wait for the standby's
 /// disk, for the server and for each user and database.
 const WEAK_COMMITS: &str = "
@@ -60,6 +64,7 @@ impl Server {
             )));
         }
         if session.setting(SETTING).await? != STANDBY_NAME {
+            wait_for_named_standby(&session).await?;
             self.records.clear(Flag::Synchronous)?;
         }
         self.configure(&[(SETTING, STANDBY_NAME)])?;
@@ -104,6 +109,26 @@ impl Server {
         self.configure(&[(SETTING, "")])?;
         self.reload()
     }
+}
+
+/// A standby with another name confirms no commit. It would still keep up, so the agent would never
+/// release the commits.
+async fn wait_for_named_standby(session: &Session) -> Result<()> {
+    let sql = format!(
+        "SELECT FROM pg_stat_replication WHERE application_name = '{STANDBY_NAME}' \
+         AND state = 'streaming'"
+    );
+    let deadline = Instant::now() + RENAME_TIME;
+    while session.rows(&sql).await?.is_empty() {
+        if Instant::now() >= deadline {
+            return Err(EngineError(format!(
+                "no standby streams as {STANDBY_NAME}, so every commit would hang: run `biplane \
+                 database check` on the standby's host"
+            )));
+        }
+        sleep(POLL).await;
+    }
+    Ok(())
 }
 
 async fn wait_for_setting(session: &Session, wanted: &str) -> Result<()> {

@@ -294,6 +294,10 @@ async fn synchronous_commits_wait_until_released_and_block_no_step() {
     }
     wait_for("").await;
 
+    // Under its own name, the standby would confirm no commit.
+    assert!(east.engine.set_synchronous(true).await.unwrap_err().0.contains("would hang"));
+    east.insert(1).await;
+
     west.follow().await;
     east.sql("ALTER DATABASE template1 SET synchronous_commit = local").await;
     assert!(east.engine.set_synchronous(true).await.unwrap_err().0.contains("synchronous_commit"));
