@@ -6,10 +6,12 @@ use std::io::Write as _;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, PoisonError};
 use std::thread::JoinHandle;
+use std::time::Duration;
 
 use biplane_harness::cluster::{NODES, PLANES};
 use biplane_harness::network::Network;
 use biplane_harness::process::Starvation;
+use biplane_harness::wait;
 
 use super::api::{Api, Tls, told_group};
 use super::bulk::{self, Configured};
@@ -25,6 +27,8 @@ use super::world::World;
 const LEFT: &str = "has left consensus";
 /// The log message of a gateway after a takeover.
 const TOOK_OVER: &str = "has taken over from the previous process";
+/// The time that a new gateway process gets for that.
+const TAKEOVER_TIME: Duration = Duration::from_secs(5);
 
 /// A clock offset at which every certificate from `biplane init` has expired.
 const PAST_ALL_MS: i64 = 4_000 * 86_400_000;
@@ -311,7 +315,12 @@ impl FaultInjector {
     /// Returns whether the new gateway process logged its takeover after the offset `log`, and
     /// records a violation if not. Then makes the gateway reload its configuration.
     fn took_over(&mut self, log: u64) -> bool {
-        let seen = said_since(&self.world, "gateway", log).contains(TOOK_OVER);
+        // An injector that is behind its schedule ends this fault just after it has begun.
+        let seen = wait::poll(Duration::from_millis(20), TAKEOVER_TIME, || {
+            let said = said_since(&self.world, "gateway", log);
+            if said.contains(TOOK_OVER) { Ok(()) } else { Err(said) }
+        })
+        .is_ok();
         self.findings.extend((!seen).then(|| "a gateway's process did not take over".to_owned()));
         self.world.reload_gateway();
         seen
