@@ -178,10 +178,10 @@ fn trouble(strikes: &mut FaultInjector, schedule: &Schedule, length: u64) -> Res
     let mut next = 0;
     loop {
         let now = strikes.world.now();
-        for number in strikes.due(now) {
-            strikes.end(number)?;
-        }
+        end_due(strikes, now)?;
         while let Some(trouble) = schedule.troubles.get(next).filter(|trouble| trouble.at <= now) {
+            // A late injector must not combine faults that the schedule keeps apart.
+            end_due(strikes, trouble.at)?;
             strikes.begin(next, trouble)?;
             next += 1;
         }
@@ -198,8 +198,12 @@ fn trouble(strikes: &mut FaultInjector, schedule: &Schedule, length: u64) -> Res
     }
 }
 
+fn end_due(strikes: &mut FaultInjector, now: u64) -> Result<(), String> {
+    strikes.due(now).into_iter().try_for_each(|number| strikes.end(number))
+}
+
 fn heal(strikes: &mut FaultInjector) -> Result<(), String> {
-    strikes.due(u64::MAX).into_iter().try_for_each(|number| strikes.end(number))?;
+    end_due(strikes, u64::MAX)?;
     strikes.healed = strikes.world.now();
     Ok(())
 }
