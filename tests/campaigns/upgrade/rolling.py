@@ -264,7 +264,8 @@ def alarming_lines(cluster):
         # It sends no heartbeats before that, and first applies its log, which can take any time.
         starts, joined = 0, None
         for line in log.read_text().splitlines():
-            if "controller started" in line or "node started" in line:
+            # This is a controller's first line. It reads frames before it logs that it has started.
+            if " starting member=" in line:
                 starts, joined = starts + 1, None
             if joined is None and 'kind="leader"' in line:
                 joined = at(line)
