@@ -122,6 +122,7 @@ def levels_off(samples):
     """Prints the peak of each figure in each quarter of the run, and returns whether none still grows."""
     growing = []
     for (process, figure), values in samples.items():
+        require(len(values) >= 4, "the run was too short for a reading in each quarter")
         peaks = [max(values[len(values) * n // 4 : len(values) * (n + 1) // 4]) for n in range(4)]
         growing.append(peaks[3] > 1.1 * peaks[2] + SLACK[figure])
         print(f"{'FAILED' if growing[-1] else 'ok':6} {process:32} {figure:20}" + "".join(f"{peak:10,}" for peak in peaks))
@@ -141,11 +142,16 @@ def prove(deployment, users, seconds):
     users.are_acting.set()
     began, samples, logged, serials, drills = time.time(), collections.defaultdict(list), {}, set(), set()
     chores, next_report = Chores(deployment, began + seconds), began
-    while time.time() < began + seconds:
+
+    def read_figures():
         for key, value in sample(deployment, logged):
             samples[key].append(value)
         serials.add(deployment.shell(f"openssl s_client -connect {ADDRESS['east']}:443 </dev/null 2>/dev/null | openssl x509 -noout -serial"))
-        drills |= {it["id"] for it in deployment.get("/v1/switchovers?group=app")}
+        drills.update(it["id"] for it in deployment.get("/v1/switchovers?group=app"))
+
+    while time.time() < began + seconds:
+        # A failed reading counts against the run only at its end, after the figures are printed.
+        chores.attempt(read_figures)
         if time.time() > next_report:
             next_report += REPORT_SECONDS
             errors = users.errors + chores.errors

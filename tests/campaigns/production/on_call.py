@@ -24,6 +24,11 @@ class Pager:
         events = self.events = []
 
         class Handler(BaseHTTPRequestHandler):
+            def handle(self):
+                # A controller checks that a webhook is reachable with a connection that it resets at once.
+                with contextlib.suppress(ConnectionResetError):
+                    super().handle()
+
             def do_POST(self):
                 events.append((time.time(), json.loads(self.rfile.read(int(self.headers["Content-Length"])))))
                 self.send_response(202)
