@@ -118,6 +118,10 @@ def sample(deployment, logged):
         logged[process] = log
 
 
+def moves_of_application(deployment):
+    return {it["id"] for it in deployment.get("/v1/switchovers?group=app")}
+
+
 def levels_off(samples):
     """Prints the peak of each figure in each quarter of the run, and returns whether none still grows."""
     growing = []
@@ -140,14 +144,16 @@ def prove(deployment, users, seconds):
     # Gitea slows down with thousands of branches.
     users.pause = 5
     users.are_acting.set()
-    began, samples, logged, serials, drills = time.time(), collections.defaultdict(list), {}, set(), set()
+    # The guide's own drill has moved the application before the run.
+    earlier_moves = moves_of_application(deployment)
+    began, samples, logged, serials, moves = time.time(), collections.defaultdict(list), {}, set(), set()
     chores, next_report = Chores(deployment, began + seconds), began
 
     def read_figures():
         for key, value in sample(deployment, logged):
             samples[key].append(value)
         serials.add(deployment.shell(f"openssl s_client -connect {ADDRESS['east']}:443 </dev/null 2>/dev/null | openssl x509 -noout -serial"))
-        drills.update(it["id"] for it in deployment.get("/v1/switchovers?group=app"))
+        moves.update(moves_of_application(deployment) - earlier_moves)
 
     while time.time() < began + seconds:
         # A failed reading counts against the run only at its end, after the figures are printed.
@@ -155,12 +161,12 @@ def prove(deployment, users, seconds):
         if time.time() > next_report:
             next_report += REPORT_SECONDS
             errors = users.errors + chores.errors
-            print(f"       {time.time() - began:.0f} s: {len(users.writes)} acts, {len(drills)} moves, {dict(chores.done)}; {len(errors)} errors {errors[-2:]}", flush=True)
+            print(f"       {time.time() - began:.0f} s: {len(users.writes)} acts, {len(moves)} moves, {dict(chores.done)}; {len(errors)} errors {errors[-2:]}", flush=True)
         time.sleep(5)
     for thread in chores.threads:
         thread.join()
     users.rest()
-    print(f"       {len(users.writes)} acts of users, {len(drills)} moves of the application, {len(serials) - 1} renewals by ACME; {dict(chores.done)}")
+    print(f"       {len(users.writes)} acts of users, {len(moves)} moves of the application, {len(serials) - 1} renewals by ACME; {dict(chores.done)}")
     passed = levels_off(samples) & pager.judge(began, [0], f"{seconds} seconds")
     # This comes after the figures, so that a failure of the check does not lose them.
     missing = users.missing()
@@ -168,6 +174,6 @@ def prove(deployment, users, seconds):
     require(not chores.errors, f"{len(chores.errors)} commands failed: {chores.errors[:8]}")
     for site in SITE_OF.values():
         require("journal cannot be written" not in deployment.on(site, "journalctl -o cat -u biplane-node"), "`journal_mib` is too low to be tested")
-    require(len(serials) > 1 and len(drills) > 2, "the run was too short for a renewal and a scheduled drill")
+    require(len(serials) > 1 and moves, "the run was too short for a renewal and a scheduled drill")
     require(chores.done["move_filler"] == KEPT_KEYS, "the history must be full after half of the run: make it longer")
     return passed
