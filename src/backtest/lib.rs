@@ -74,12 +74,11 @@ impl Report {
 /// # Errors
 /// Fails if the file cannot be parsed as a history, or if [`judge`] fails.
 pub fn judge_file(
-    bytes: Vec<u8>,
+    mut text: String,
     options: Options<'_>,
     notes: &mut Vec<String>,
 ) -> Result<Report, Failure> {
-    let text = table::decode(&bytes);
-    drop(bytes);
+    text = table::plain(&text);
     if text.trim_start().starts_with('{') {
         return incidents::rank(&text).map(Report::Incidents);
     }

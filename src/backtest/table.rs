@@ -35,17 +35,9 @@ pub(super) struct Column {
     pub(super) values: Vec<f64>,
 }
 
-/// Decodes UTF-8 or UTF-16 and normalises line endings to line feeds.
-pub(super) fn decode(bytes: &[u8]) -> String {
-    let wide = |unit: fn([u8; 2]) -> u16| {
-        let units: Vec<u16> = bytes.as_chunks().0.iter().copied().map(unit).collect();
-        String::from_utf16_lossy(&units)
-    };
-    let text = match bytes {
-        [0xff, 0xfe, ..] | [1..=0x7f, 0, ..] => wide(u16::from_le_bytes),
-        [0xfe, 0xff, ..] | [0, 1..=0x7f, ..] => wide(u16::from_be_bytes),
-        _ => String::from_utf8_lossy(bytes).into_owned(),
-    };
+/// Normalises line endings to line feeds. Drops the marks that concatenated exports have between
+/// their parts: a byte order mark, or the end-of-file character of `copy`.
+pub(super) fn plain(text: &str) -> String {
     text.replace(['\u{feff}', '\u{1a}'], "").replace("\r\n", "\n").replace('\r', "\n")
 }
 
@@ -375,12 +367,14 @@ impl Table {
 
 #[cfg(test)]
 mod tests {
+    use biplane_files::decode;
     use biplane_sim::rng::{Rng, Stream};
 
     use super::*;
 
     fn rows(bytes: &[u8]) -> Result<Vec<(f64, f64)>, String> {
-        let table = read(&decode(bytes), &mut Vec::new()).map_err(|failure| failure.what)?;
+        let table = read(&plain(&decode(bytes).unwrap()), &mut Vec::new())
+            .map_err(|failure| failure.what)?;
         let rows = table.seconds.iter().copied().zip(table.columns[0].values.iter().copied());
         Ok(rows.filter(|(_, value)| !value.is_nan()).collect())
     }
@@ -397,7 +391,7 @@ mod tests {
             b"t|v|host\n1970-01-01 00:00|1.5|a\n1970-01-01T01:01:00+01:00|-2000|b\n",
             &wide,
         ] {
-            assert_eq!(rows(text), Ok(vec![(0.0, 1.5), (60.0, -2_000.0)]), "{}", decode(text));
+            assert_eq!(rows(text), Ok(vec![(0.0, 1.5), (60.0, -2_000.0)]), "{text:?}");
         }
         assert_eq!(rows(b"1700000000500,1"), Ok(vec![(1_700_000_000.5, 1.0)]));
     }
@@ -456,7 +450,7 @@ mod tests {
         let mut accepted = 0;
         for _ in 0..5_000 {
             let text: String = (0..rng.between(1, 14)).map(|_| *rng.pick(&parts)).collect();
-            let Ok(table) = read(&decode(text.as_bytes()), &mut Vec::new()) else { continue };
+            let Ok(table) = read(&plain(&text), &mut Vec::new()) else { continue };
             accepted += 1;
             assert!(table.seconds.iter().all(|second| second.is_finite()), "{text:?}");
             assert!(!table.columns.is_empty(), "{text:?}");

@@ -105,7 +105,7 @@ impl Directory {
 
     /// Explains why `around` finds no directory for a file that is not a whole cluster file.
     pub fn why_apart(file: &Path, text: &str) -> Option<ReadError> {
-        let is_empty = text.trim_start_matches('\u{feff}').trim().is_empty();
+        let is_empty = text.trim().is_empty();
         if Contents::of(text) != Contents::Tables && !is_empty {
             return None;
         }
@@ -238,6 +238,6 @@ fn read_part(file: &Path) -> Result<Part, ReadError> {
         let next = "rename it: each *.toml in this directory must be a file";
         return Err(ReadError::of(file, "is not a file", next));
     }
-    let text = read_text(file)?.trim_start_matches('\u{feff}').to_owned();
+    let text = read_text(file)?;
     Ok(Part { name: name.to_owned(), contents: Contents::of(&text), text })
 }

@@ -50,6 +50,7 @@ struct Lines<'a> {
 
 impl<'a> Lines<'a> {
     fn of(text: &'a str) -> Option<Self> {
+        // A stored or received text may have a byte order mark, which must not move with its line.
         let text = text.trim_start_matches('\u{feff}');
         let top = DeTable::parse(text).ok()?;
         let name = CONTROLLERS.in_use(|name| top.get_ref().contains_key(name));

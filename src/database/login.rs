@@ -4,6 +4,7 @@ use std::path::PathBuf;
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
+use biplane_files::{TEXT_BYTES, read_text};
 use rustls::pki_types::pem::PemObject as _;
 use rustls::pki_types::{CertificateDer, PrivateKeyDer};
 use rustls::{ClientConfig, RootCertStore};
@@ -50,13 +51,13 @@ pub struct Tls {
 }
 
 impl Login {
-    /// Reads the password, without the byte order mark and line ending that an editor may add.
+    /// Reads the password, without the line ending that an editor may add.
     pub(crate) fn read_password(&self) -> Result<Option<String>, EngineError> {
         let Some(path) = &self.password else { return Ok(None) };
-        let text = std::fs::read_to_string(path).map_err(|error| {
+        let text = read_text(path, TEXT_BYTES).map_err(|error| {
             EngineError(format!("cannot read the password in {}: {error}", path.display()))
         })?;
-        Ok(Some(text.trim_start_matches('\u{feff}').trim_end_matches(['\r', '\n']).to_owned()))
+        Ok(Some(text.trim_end_matches(['\r', '\n']).to_owned()))
     }
 }
 

@@ -55,16 +55,15 @@ pub(super) fn read(path: &Path, limit: usize) -> Result<Option<Vec<u8>>, Failure
     }
 }
 
-/// Reads the text file named by the setting `key`. Strips a byte order mark and converts line
-/// endings to LF.
+/// Reads the text file named by the setting `key`, and converts line endings to LF.
 pub(super) fn read_setting(path: &Path, key: &str) -> Result<String, Failure> {
-    let invalid = |why| Failure::Invalid(format!("{} (`{key}`) {why}", path.display()));
-    let bytes = read(path, limits::FILE_BYTES)?.ok_or_else(|| invalid("does not exist"))?;
-    if bytes.len() > limits::FILE_BYTES {
-        return Err(invalid(&format!("is larger than {} KiB", limits::FILE_BYTES >> 10)));
-    }
-    let text = String::from_utf8(bytes).map_err(|_| invalid("is not UTF-8 text"))?;
-    Ok(text.trim_start_matches('\u{feff}').replace("\r\n", "\n"))
+    let invalid = |why: &str| Failure::Invalid(format!("{} (`{key}`){why}", path.display()));
+    let text = block_in_place(|| biplane_files::read_text(path, limits::FILE_BYTES as u64));
+    text.map(|text| text.replace("\r\n", "\n")).map_err(|error| match error.kind() {
+        io::ErrorKind::NotFound => invalid(" does not exist"),
+        io::ErrorKind::FileTooLarge | io::ErrorKind::InvalidData => invalid(&format!(": {error}")),
+        _ => io_failure(format_args!("read {}", path.display()), &error),
+    })
 }
 
 /// Returns the path that `file` leads to through symbolic links. That path need not exist.

@@ -129,8 +129,7 @@ fn parse_observed(
     wanted: &Wanted,
     stores_epoch: bool,
 ) -> Result<Observed, Failure> {
-    let object: Result<serde_json::Map<_, _>, _> =
-        serde_json::from_str(answer.text.trim_start_matches('\u{feff}'));
+    let object: Result<serde_json::Map<_, _>, _> = serde_json::from_str(answer.text);
     let shown = object.and_then(|object| serde_json::from_value::<ObserveResponse>(object.into()));
     let shown = shown.map_err(|error| {
         let error = detail(&answer.sent.hide(error.to_string()));
@@ -200,7 +199,7 @@ mod tests {
             (r#"{"routes": {"east": 100}}"#, 0, true),
             (r#"{"routes": {"east": 75, "west": 25}}"#, 25, true),
             (r#"{"plane": "east", "routes": {"east": 100, "west": 0}}"#, 25, false),
-            ("\u{feff}{}", 0, false),
+            ("{}", 0, false),
         ] {
             let seen = parse_observed(&output(answer), &wanted(1, "east", share), true).unwrap();
             assert_eq!(seen.matches, matches, "{answer}");

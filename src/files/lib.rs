@@ -1,6 +1,8 @@
-//! Replaces a file so that a crash leaves either its old or its complete new content.
+//! Reads text files, and replaces a file so that a crash leaves either its old or its complete new
+//! content.
 
 mod reserve;
+mod text;
 
 use std::fs::{self, File, Metadata, OpenOptions};
 use std::io::{self, ErrorKind, Write as _};
@@ -8,6 +10,7 @@ use std::os::unix::fs::{MetadataExt as _, OpenOptionsExt as _, fchown};
 use std::path::{Path, PathBuf};
 
 pub use reserve::refill_reserve;
+pub use text::{TEXT_BYTES, decode, decode_lossy, read_bytes, read_text};
 
 /// The mode of a file that only its owner can read.
 pub const PRIVATE: u32 = 0o600;

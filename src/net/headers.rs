@@ -4,8 +4,9 @@
 use std::cmp::Reverse;
 use std::fmt;
 use std::fs::File;
-use std::io::{self, Read as _};
+use std::io;
 
+use biplane_files::{decode, read_bytes};
 use biplane_model::{BasicAuth, FieldValue, RequestFields, base64};
 use hyper::header::{AUTHORIZATION, HeaderMap, HeaderName, HeaderValue};
 use percent_encoding::{AsciiSet, NON_ALPHANUMERIC, utf8_percent_encode};
@@ -20,10 +21,6 @@ const SECRET_FILE_BYTES: u64 = 4 << 10;
 pub enum HeaderError {
     #[error("cannot read {path}: {error}")]
     Unreadable { path: String, error: io::Error },
-    #[error("{0} has more than {SECRET_FILE_BYTES} bytes")]
-    TooLong(String),
-    #[error("{0} is UTF-16: save it as UTF-8")]
-    Utf16(String),
     #[error("{0} does not hold one line of text")]
     NotOneLine(String),
     #[error("`{0}` is not the name of a header")]
@@ -141,23 +138,15 @@ impl RequestHeaders {
 }
 
 fn read_secret_file(path: &str) -> Result<Vec<u8>, HeaderError> {
-    let mut content = Vec::new();
-    let length = File::open(path)
-        .and_then(|file| file.take(SECRET_FILE_BYTES + 1).read_to_end(&mut content))
-        .map_err(|error| HeaderError::Unreadable { path: path.to_owned(), error })?;
-    if length as u64 > SECRET_FILE_BYTES {
-        return Err(HeaderError::TooLong(path.to_owned()));
-    }
-    Ok(content)
+    let content = File::open(path).and_then(|file| read_bytes(file, SECRET_FILE_BYTES));
+    content.map_err(|error| HeaderError::Unreadable { path: path.to_owned(), error })
 }
 
-/// Returns the text in a secret's file, without a byte order mark and surrounding white space.
+/// Returns the text in a secret's file, without surrounding white space.
 fn one_line(path: &str, content: &[u8]) -> Result<String, HeaderError> {
-    if content.starts_with(b"\xff\xfe") || content.starts_with(b"\xfe\xff") {
-        return Err(HeaderError::Utf16(path.to_owned()));
-    }
-    let content = content.strip_prefix(b"\xef\xbb\xbf").unwrap_or(content);
-    let text = std::str::from_utf8(content).unwrap_or_default().trim();
+    let text = decode(content)
+        .map_err(|error| HeaderError::Unreadable { path: path.to_owned(), error })?;
+    let text = text.trim();
     if text.is_empty() || text.chars().any(char::is_control) {
         return Err(HeaderError::NotOneLine(path.to_owned()));
     }
@@ -189,9 +178,10 @@ mod tests {
         let headers = read("\u{feff}open sesame\r\n".as_bytes()).unwrap();
         assert_eq!(headers.to_map()[AUTHORIZATION], "Basic QWxhZGRpbjpvcGVuIHNlc2FtZQ==");
         assert!(matches!(read(b"one\ntwo"), Err(HeaderError::NotOneLine(_))));
-        assert!(matches!(read(b"\xff\xfea\0"), Err(HeaderError::Utf16(_))));
+        assert_eq!(read(b"\xff\xfea\0").unwrap().to_map(), read(b"a").unwrap().to_map());
         let longest = vec![b'x'; SECRET_FILE_BYTES as usize];
         read(&longest).unwrap();
-        assert!(matches!(read(&[&longest[..], b"x"].concat()), Err(HeaderError::TooLong(_))));
+        let refused = read(&[&longest[..], b"x"].concat()).unwrap_err().to_string();
+        assert!(refused.ends_with("more than 4096 bytes"), "{refused}");
     }
 }

@@ -3,11 +3,11 @@
 mod credentials;
 mod prometheus;
 
-use std::fs::File;
-use std::io::Read as _;
+use std::io::ErrorKind;
 use std::path::{Path, PathBuf};
 
 use biplane_backtest::{self as backtest, Options, Report};
+use biplane_files::{decode, read_bytes, read_text};
 use biplane_kernel::insight::LEARNING_WINDOWS;
 use serde::Serialize;
 
@@ -77,7 +77,7 @@ pub(super) fn run(args: &BacktestArgs, context: &Context) -> Result<Exit, Failur
 }
 
 fn of_file(path: &Path, options: Options<'_>, notes: &mut Vec<String>) -> Result<Report, Failure> {
-    let report = read(path).and_then(|bytes| Ok(backtest::judge_file(bytes, options, notes)?));
+    let report = read(path).and_then(|text| Ok(backtest::judge_file(text, options, notes)?));
     report.map_err(|failure| match failure.exit {
         Exit::Usage => failure,
         _ => Failure { what: format!("{}: {}", path.display(), failure.what), ..failure },
@@ -90,17 +90,21 @@ impl From<backtest::Failure> for Failure {
     }
 }
 
-fn read(path: &Path) -> Result<Vec<u8>, Failure> {
-    let mut bytes = Vec::new();
-    let read = if path == Path::new("-") {
-        std::io::stdin().take(FILE_BYTES + 1).read_to_end(&mut bytes)
+fn read(path: &Path) -> Result<String, Failure> {
+    let text = if path == Path::new("-") {
+        read_bytes(std::io::stdin(), FILE_BYTES).and_then(|bytes| decode(&bytes))
     } else {
-        File::open(path).and_then(|file| file.take(FILE_BYTES + 1).read_to_end(&mut bytes))
+        read_text(path, FILE_BYTES)
     };
-    let next = "check the path, and that this user may read the file";
-    if read.map_err(|error| Failure::failed(error.to_string(), next))? as u64 > FILE_BYTES {
-        let what = format!("the file is longer than {} MiB", FILE_BYTES >> 20);
-        return Err(Failure::failed(what, "export a shorter time, or fewer columns"));
-    }
-    Ok(bytes)
+    text.map_err(|error| match error.kind() {
+        ErrorKind::FileTooLarge => Failure::failed(
+            format!("the file is longer than {} MiB", FILE_BYTES >> 20),
+            "export a shorter time, or fewer columns",
+        ),
+        ErrorKind::InvalidData => Failure::failed(error.to_string(), "export the history again"),
+        _ => Failure::failed(
+            error.to_string(),
+            "check the path, and that this user may read the file",
+        ),
+    })
 }

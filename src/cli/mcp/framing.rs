@@ -32,7 +32,7 @@ struct Batches {
 impl Batches {
     /// Takes a line from the client, and returns the lines for the server.
     fn accept_from_client(&mut self, line: &[u8]) -> Vec<u8> {
-        let text = line.strip_prefix(b"\xef\xbb\xbf").unwrap_or(line).trim_ascii();
+        let text = line.trim_ascii();
         let mut for_server = Vec::new();
         match serde_json::from_slice(text) {
             Ok(Value::Array(messages)) => for_server = self.split(messages),

@@ -73,7 +73,7 @@ pub(super) fn changed(
     if settings.is_empty() {
         return Ok(cluster);
     }
-    let mut table: Table = text.trim_start_matches('\u{feff}').parse().map_err(|error| {
+    let mut table: Table = text.parse().map_err(|error| {
         let what = format!("--set cannot change the cluster file: {error}");
         Failure::failed(what, "edit a copy of the file, and pass it with --what-if")
     })?;

@@ -202,7 +202,6 @@ fn kind_of(file: &Path, text: &str) -> &'static str {
     if name.starts_with("node") {
         return "controller";
     }
-    let text = text.trim_start_matches('\u{feff}');
     let has = |key: &str| text.lines().any(|line| line.trim_start().starts_with(key));
     match () {
         () if has("[planes") || has("[controllers") || has("[members") => "cluster",

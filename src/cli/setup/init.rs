@@ -206,7 +206,7 @@ pub(crate) fn write_controller(
 /// Returns the `controller.toml` of a controller whose files are in the same directory.
 pub(crate) fn node_toml(name: &MemberName, cluster_file: &str, cluster_text: &str) -> String {
     // A cluster whose file has the old names may still have to run the previous release.
-    let top = DeTable::parse(cluster_text.trim_start_matches('\u{feff}'));
+    let top = DeTable::parse(cluster_text);
     let is_old = top.is_ok_and(|top| top.get_ref().contains_key("members"));
     let key = if is_old { "member" } else { "controller" };
     format!(

@@ -6,6 +6,7 @@ use std::path::Path;
 use std::sync::Arc;
 use std::time::Duration;
 
+use biplane_files::{TEXT_BYTES, read_text};
 use rustls::pki_types::{PrivatePkcs8KeyDer, ServerName};
 use rustls::server::WebPkiClientVerifier;
 use rustls::{ClientConfig, RootCertStore, ServerConfig};
@@ -74,8 +75,8 @@ fn unusable(file: &Path, why: impl std::fmt::Display) -> EngineError {
 
 /// Reads the file of the shared secret, and returns the seed from which both hosts derive their [`Key`].
 pub(super) fn read_seed(file: &Path) -> Result<[u8; 32], EngineError> {
-    let text = std::fs::read_to_string(file).map_err(|error| unusable(file, error))?;
-    let secret = text.trim_start_matches('\u{feff}').trim();
+    let text = read_text(file, TEXT_BYTES).map_err(|error| unusable(file, error))?;
+    let secret = text.trim();
     if secret.len() < SECRET_MIN {
         return Err(unusable(
             file,

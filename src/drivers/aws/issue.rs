@@ -154,7 +154,7 @@ async fn run_process(words: &[String]) -> Result<Issued, Failure> {
 }
 
 fn json_object(text: &str) -> Result<Value, Failure> {
-    let object = serde_json::from_str(text.trim_start_matches('\u{feff}')).ok();
+    let object = serde_json::from_str(text).ok();
     object
         .filter(Value::is_object)
         .ok_or_else(|| Failure::Denied("the answer is not one JSON object".to_owned()))
@@ -192,7 +192,7 @@ mod tests {
             let words = ["/bin/sh", "-c", &script, output].map(str::to_owned);
             run_process(&words).await.map(|it| it.expires).map_err(|it| it.to_string())
         };
-        assert!(run(&format!("\u{feff}{good}\r"), 0).await.unwrap().is_some());
+        assert!(run(&format!("{good}\r"), 0).await.unwrap().is_some());
         assert_eq!(run(&good.replace("Expiration", "Other"), 0).await, Ok(None));
         for (output, code, cause) in [
             (good.to_owned(), 3, "exit status 3"),

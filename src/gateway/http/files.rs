@@ -1,8 +1,9 @@
 //! Reads the files that a listener's settings name.
 
-use std::io::{self, Read as _};
+use std::io;
 use std::path::Path;
 
+use biplane_files::{read_bytes, read_text};
 use hyper::StatusCode;
 
 use super::rules::Rule;
@@ -54,12 +55,11 @@ impl ErrorPage {
             Some("txt") => "text/plain; charset=utf-8",
             _ => "text/html; charset=utf-8",
         };
-        let text = String::from_utf8(read_page(path)?);
-        let text = text.map_err(|_| io::Error::other("it is not saved as UTF-8"))?;
-        match text.trim_start_matches('\u{feff}') {
-            "" => Err(io::Error::other("it is empty")),
-            text => Ok(Self { content_type, text: text.to_owned() }),
+        let text = read_text(path, limits::PAGE_BYTES)?;
+        if text.is_empty() {
+            return Err(io::Error::other("it is empty"));
         }
+        Ok(Self { content_type, text })
     }
 
     pub(super) fn uses_request_id(&self) -> bool {
@@ -74,13 +74,5 @@ impl ErrorPage {
 
 /// Reads a file of at most [`limits::PAGE_BYTES`].
 pub(super) fn read_page(path: &Path) -> io::Result<Vec<u8>> {
-    let mut bytes = Vec::new();
-    std::fs::File::open(path)?.take(limits::PAGE_BYTES + 1).read_to_end(&mut bytes)?;
-    if bytes.len() as u64 > limits::PAGE_BYTES {
-        return Err(io::Error::other(format!(
-            "it has more than {} KiB",
-            limits::PAGE_BYTES / 1024
-        )));
-    }
-    Ok(bytes)
+    read_bytes(std::fs::File::open(path)?, limits::PAGE_BYTES)
 }

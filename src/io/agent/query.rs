@@ -6,7 +6,7 @@ use tokio::io::AsyncReadExt as _;
 
 use super::limits::{HOOK_GRACE, HOOK_OUTPUT_BYTES};
 
-/// Runs `program` to its end, and returns what it printed, without a byte order mark. Dropping the
+/// Runs `program` to its end, and returns what it printed. Dropping the
 /// future kills its process group.
 ///
 /// # Errors
@@ -35,5 +35,5 @@ pub async fn query_hook(
         let last = stderr.lines().next_back().map(|line| format!(": {line}"));
         return Err(describe(status) + &last.unwrap_or_default());
     }
-    Ok(String::from_utf8_lossy(&printed).trim_start_matches('\u{feff}').to_owned())
+    Ok(String::from_utf8_lossy(&printed).into_owned())
 }

@@ -47,7 +47,7 @@ impl Expected {
 
     /// Reads a body. `whole` is false if its end did not arrive.
     pub(super) fn read(self, body: &str, whole: bool) -> Reply {
-        let body = body.trim_start_matches('\u{feff}').trim();
+        let body = body.trim();
         let json: Value = serde_json::from_str(body).unwrap_or_default();
         let (code, text, busy): (_, _, &[i64]) = match self.service {
             ChatService::Teams => return teams(body, &json),
@@ -109,7 +109,7 @@ mod tests {
         let failed = "Webhook message delivery failed with error: Microsoft Teams endpoint returned HTTP error";
         for (service, body, expected) in [
             (Dingtalk, r#"{"errcode":0,"errmsg":"ok"}"#, "accepted"),
-            (Dingtalk, "\u{feff}{\"errcode\":\"0\"}\r\n", "accepted"),
+            (Dingtalk, "{\"errcode\":\"0\"}\r\n", "accepted"),
             (Dingtalk, r#"{"errcode":310000}"#, "refused"),
             (Dingtalk, r#"{"errcode":410100}"#, "busy"),
             (Dingtalk, r#"{"errcode":0"#, "foreign"),

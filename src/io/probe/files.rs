@@ -3,11 +3,12 @@
 
 use std::collections::BTreeMap;
 use std::fs::{self, File};
-use std::io::{self, Read as _};
+use std::io;
 use std::os::unix::fs::MetadataExt as _;
 use std::path::{Path, PathBuf};
 use std::sync::{Arc, Mutex, PoisonError};
 
+use biplane_files::read_bytes;
 use biplane_model::ProbeFault;
 use tokio::time::Instant;
 
@@ -129,12 +130,8 @@ fn read_if_changed(
     if stamp == Some(Stamp::of(&found)) {
         return Ok(None);
     }
-    let mut content = Vec::new();
     let file = File::open(&real).map_err(describe_io_error)?;
-    file.take(most as u64 + 1).read_to_end(&mut content).map_err(describe_io_error)?;
-    if content.len() > most {
-        return Err(format!("it has more than {most} bytes"));
-    }
+    let content = read_bytes(file, most as u64).map_err(describe_io_error)?;
     Ok(Some((Stamp::of(&found), content)))
 }
 

@@ -3,6 +3,7 @@
 
 use std::sync::Arc;
 
+use biplane_net::identity::without_marks;
 use rustls::client::danger::{HandshakeSignatureValid, ServerCertVerified, ServerCertVerifier};
 use rustls::client::{WebPkiServerVerifier, verify_server_name};
 use rustls::crypto::{
@@ -18,9 +19,9 @@ use super::odd;
 /// Returns all certificates in a PEM text, and a root store of those that `rustls` accepts as trust
 /// anchors.
 fn certificates(pem: &[u8]) -> (Vec<CertificateDer<'static>>, RootCertStore) {
-    let pem = pem.strip_prefix(b"\xef\xbb\xbf").unwrap_or(pem);
+    let pem = without_marks(pem);
     // Skip invalid entries in the bundle.
-    let all: Vec<_> = CertificateDer::pem_slice_iter(pem).flatten().collect();
+    let all: Vec<_> = CertificateDer::pem_slice_iter(pem.as_bytes()).flatten().collect();
     let mut roots = RootCertStore::empty();
     roots.add_parsable_certificates(all.iter().cloned());
     (all, roots)

@@ -34,6 +34,7 @@ pub use own::{CertificateError, OwnCertificate, OwnTls};
 pub use pem::certificate_ends;
 pub use pem::certificates;
 pub(crate) use pem::key;
+pub use pem::without_marks;
 pub use public::{Issuer, judge_as_client};
 pub use served::{ServedChain, ValidityError};
 pub use signed::{SignatureError, Signed};

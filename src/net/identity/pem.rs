@@ -1,9 +1,9 @@
 //! Reads certificates and keys from PEM files.
 
 use std::fs::File;
-use std::io::Read as _;
 use std::path::Path;
 
+use biplane_files::{decode_lossy, read_bytes};
 use biplane_model::WallTime;
 use rustls::pki_types::pem::{Error, PemObject};
 use rustls::pki_types::{CertificateDer, PrivateKeyDer};
@@ -18,18 +18,14 @@ pub(super) fn file(path: &Path, why: impl std::fmt::Display) -> IdentityError {
 }
 
 pub(super) fn read(path: &Path) -> Result<Vec<u8>, IdentityError> {
-    let mut bytes = Vec::new();
-    let read = File::open(path).and_then(|from| from.take(FILE_BYTES + 1).read_to_end(&mut bytes));
-    if read.map_err(|error| file(path, error))? as u64 > FILE_BYTES {
-        return Err(file(path, format!("has more than {FILE_BYTES} bytes")));
-    }
-    Ok(bytes)
+    let bytes = File::open(path).and_then(|from| read_bytes(from, FILE_BYTES));
+    bytes.map_err(|error| file(path, error))
 }
 
 /// Removes all byte order marks, each of which would hide the PEM section after it. Concatenated
-/// files have one before each part.
-pub(super) fn without_marks(pem: &[u8]) -> String {
-    String::from_utf8_lossy(pem).replace('\u{feff}', "")
+/// files have one before each part. The comments between sections may be in any encoding.
+pub fn without_marks(pem: &[u8]) -> String {
+    decode_lossy(pem).replace('\u{feff}', "")
 }
 
 fn unreadable(path: &Path, what: &str, error: &Error) -> IdentityError {

@@ -4,6 +4,7 @@ use std::os::unix::fs::PermissionsExt as _;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
+use biplane_files::{TEXT_BYTES, read_text};
 use biplane_model::{MemberId, MemberName, Principal, PrincipalName};
 use rustls::pki_types::{CertificateDer, PrivateKeyDer, ServerName};
 use rustls::server::WebPkiClientVerifier;
@@ -173,8 +174,8 @@ pub fn read_secret(path: &Path) -> Result<Vec<u8>, IdentityError> {
 /// Reads a file with a single word, such as the key or URL part that an alarm receiver issues.
 pub fn read_token(path: &Path) -> Result<String, IdentityError> {
     let wrong = |why: String| IdentityError::Secret { file: path.display().to_string(), why };
-    let text = std::fs::read_to_string(path).map_err(|error| wrong(error.to_string()))?;
-    let token = text.trim_start_matches('\u{feff}').trim();
+    let text = read_text(path, TEXT_BYTES).map_err(|error| wrong(error.to_string()))?;
+    let token = text.trim();
     if token.is_empty() || !token.bytes().all(|byte| byte.is_ascii_graphic()) {
         return Err(wrong("must contain exactly one word".to_owned()));
     }

@@ -3,6 +3,7 @@
 use std::collections::BTreeSet;
 use std::path::Path;
 
+use biplane_files::{TEXT_BYTES, read_text};
 use biplane_model::bits::hex;
 use biplane_model::{AccessRole, GroupName, Principal, PrincipalName, TeamName, WallTime};
 use sha2::{Digest, Sha256};
@@ -70,14 +71,14 @@ impl Tokens {
     /// Reads a tokens file. Empty lines and lines that start with `#` are skipped.
     pub fn load(path: &Path) -> Result<Self, IdentityError> {
         let fault = |why: String| IdentityError::File { file: path.display().to_string(), why };
-        let text = std::fs::read_to_string(path).map_err(|error| fault(error.to_string()))?;
+        let text = read_text(path, TEXT_BYTES).map_err(|error| fault(error.to_string()))?;
         Self::parse(&text).map_err(|error| fault(error.to_string()))
     }
 
     /// Parses the text of a tokens file.
     pub fn parse(text: &str) -> Result<Self, TokenFileError> {
         let mut entries = Vec::new();
-        for (number, line) in text.trim_start_matches('\u{feff}').lines().enumerate() {
+        for (number, line) in text.lines().enumerate() {
             let line = line.trim();
             if line.is_empty() || line.starts_with('#') {
                 continue;

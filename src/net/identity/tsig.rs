@@ -2,11 +2,11 @@
 //! as `dig -y` takes it.
 
 use std::fmt;
-use std::fs::File;
-use std::io::{self, Read as _};
+use std::io;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
+use biplane_files::read_text;
 use domain::tsig::{Algorithm, Key, KeyName};
 use domain::utils::base64;
 use sha2::{Digest as _, Sha256};
@@ -39,25 +39,15 @@ impl TsigKey {
     /// # Errors
     /// Fails if the file cannot be read, or has no usable key.
     pub fn read(path: &Path) -> Result<Self, TsigError> {
-        let mut bytes = Vec::new();
-        let read =
-            File::open(path).and_then(|file| file.take(KEY_FILE_BYTES + 1).read_to_end(&mut bytes));
-        let path = path.to_owned();
-        let key = match read {
-            Err(error) => return Err(TsigError::Unreadable { path, error }),
-            Ok(len) if len as u64 > KEY_FILE_BYTES => {
-                Err(format!("has more than {KEY_FILE_BYTES} bytes"))
-            }
-            Ok(_) if bytes.contains(&0) => Err("is not UTF-8 text: save it as UTF-8".to_owned()),
-            Ok(_) => Self::parse(&String::from_utf8_lossy(&bytes)),
-        };
-        key.map_err(|why| TsigError::Invalid { path, why })
+        let text = read_text(path, KEY_FILE_BYTES)
+            .map_err(|error| TsigError::Unreadable { path: path.to_owned(), error })?;
+        Self::parse(&text).map_err(|why| TsigError::Invalid { path: path.to_owned(), why })
     }
 
     pub fn parse(text: &str) -> Result<Self, String> {
         const NO_KEY: &str =
             "has no key: create one with `tsig-keygen NAME`, or write ALGORITHM:NAME:SECRET";
-        let words = words(text.trim_start_matches('\u{feff}'));
+        let words = words(text);
         let (algorithm, name, secret) = match words[..] {
             [line] => match line.split(':').collect::<Vec<_>>()[..] {
                 [algorithm, name, secret] => (algorithm, name, secret),
@@ -175,7 +165,9 @@ mod tests {
             format!("hmac-sha256:transfer:{SECRET}\n"),
             format!("transfer:{SECRET}"),
         ] {
-            assert_eq!(TsigKey::parse(&text), Ok(due.clone()), "{text}");
+            let file = tempfile::NamedTempFile::new().unwrap();
+            std::fs::write(&file, &text).unwrap();
+            assert_eq!(TsigKey::read(file.path()).unwrap(), due, "{text}");
         }
         assert_ne!(TsigKey::parse(&bind("hmac-sha512", SECRET)), Ok(due));
     }

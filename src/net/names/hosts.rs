@@ -11,7 +11,7 @@ impl Hosts {
     /// Parses a hosts file. Invalid lines are skipped, as the C library does.
     pub(super) fn read(text: &str) -> Self {
         let mut all: HashMap<String, Vec<SocketAddr>> = HashMap::new();
-        for line in text.trim_start_matches('\u{feff}').lines() {
+        for line in text.lines() {
             let line = line.split_once('#').map_or(line, |(line, _)| line);
             let mut words = line.split_whitespace();
             let Some(address) = words.next().and_then(|word| address(word, 0)) else { continue };
@@ -57,7 +57,7 @@ mod tests {
 
     #[test]
     fn hosts_file_is_case_insensitive_and_merges_addresses() {
-        let text = "\u{feff}127.0.0.1 localhost\r\n# 192.0.2.9 web\n192.0.2.1\tWeb.Test web #old\n\
+        let text = "127.0.0.1 localhost\r\n# 192.0.2.9 web\n192.0.2.1\tWeb.Test web #old\n\
                     2001:db8::1 web.test\n192.0.2.1 web\nnonsense web\n  192.0.2.3 other.test.\nfe80::1%1 near\n";
         let hosts = Hosts::read(text);
         let found = |name: &str| -> Vec<String> {

@@ -29,7 +29,6 @@ impl ResolvConf {
     /// Parses `resolv.conf`. Servers listen at `port`. `host` is this machine's name, whose domain
     /// is the default search domain. Invalid lines are skipped, as the C library does.
     pub(super) fn read(text: &str, port: u16, host: &str) -> Self {
-        let text = text.trim_start_matches('\u{feff}');
         let (file, _invalid_lines) = resolv_conf::Config::parse_with_errors(text.as_bytes());
 
         let addresses =
@@ -90,7 +89,7 @@ mod tests {
 
     #[test]
     fn name_servers_are_parsed_as_in_c_library() {
-        let text = "\u{feff}# nameserver 192.0.2.9\r\n;nameserver 192.0.2.9\nsearch example\nnameserver 192.0.2.1\r\n\
+        let text = "# nameserver 192.0.2.9\r\n;nameserver 192.0.2.9\nsearch example\nnameserver 192.0.2.1\r\n\
                     nameserver\t ::1 #x\nnameserver nonsense\nnameserver fe80::1%lo\nnameservers 192.0.2.9\n";
         assert_eq!(servers(text), ["192.0.2.1:53", "[::1]:53", "[fe80::1%1]:53"]);
         for nothing in ["", "search example\n", "nameserver\n", "nameserver nonsense"] {

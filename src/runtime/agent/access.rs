@@ -5,6 +5,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use biplane_api::client::{ApiClient, ClientTimes};
+use biplane_files::{TEXT_BYTES, read_text};
 use biplane_kernel::rotation::PartyKind;
 use biplane_net::identity::{Trust, trusting_client_tls};
 
@@ -23,8 +24,8 @@ pub(super) fn client(settings: &AgentSettings, answer: Duration) -> Result<ApiCl
         AgentError::Token { file, why, name }
     };
     let text =
-        std::fs::read_to_string(&settings.token).map_err(|error| no_token(error.to_string()))?;
-    let token = text.trim_start_matches('\u{feff}').trim();
+        read_text(&settings.token, TEXT_BYTES).map_err(|error| no_token(error.to_string()))?;
+    let token = text.trim();
     if token.is_empty() {
         return Err(no_token("it is empty".to_owned()));
     }

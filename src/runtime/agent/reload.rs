@@ -2,6 +2,7 @@
 
 use std::path::{Path, PathBuf};
 
+use biplane_files::{TEXT_BYTES, read_text};
 use tokio::signal::unix::{SignalKind, signal};
 use tokio::sync::mpsc;
 
@@ -36,7 +37,7 @@ pub(super) async fn watch(
     while hangups.recv().await.is_some() {
         let path = source.path.clone();
         let read = off_thread(move || {
-            let text = std::fs::read_to_string(&path).map_err(|error| error.to_string())?;
+            let text = read_text(&path, TEXT_BYTES).map_err(|error| error.to_string())?;
             Ok((parse_agent_file(&path, &text).map_err(|faults| faults.to_string())?, text))
         });
         let shown = source.path.display();

@@ -5,6 +5,7 @@ use std::sync::Arc;
 
 use biplane_api::client::{ApiClient, ClientTimes, KnownControllers, NewestLog, SharedConnections};
 use biplane_drivers::TargetSettings;
+use biplane_files::{TEXT_BYTES, read_text};
 use biplane_kernel::rotation::PartyKind;
 use biplane_net::identity::{Current, Trust, trusting_client_tls};
 
@@ -18,8 +19,8 @@ use crate::reload::{Reload, off_thread};
 pub(super) fn client(settings: &DriverSettings) -> Result<ApiClient, String> {
     let advice = credential(&settings.token, "driver.toml", settings.name.as_str());
     let text =
-        std::fs::read_to_string(&settings.token).map_err(|error| format!("{error}: {advice}"))?;
-    let token = text.trim_start_matches('\u{feff}').trim();
+        read_text(&settings.token, TEXT_BYTES).map_err(|error| format!("{error}: {advice}"))?;
+    let token = text.trim();
     if token.is_empty() {
         return Err(format!("the file is empty: {advice}"));
     }

@@ -6,6 +6,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use biplane_api::client::ApiClient;
+use biplane_files::{TEXT_BYTES, read_text};
 use biplane_gateway::{GatewayError, GatewaySettings, StoredRoutes, TakeoverFault};
 use biplane_io::agent::AgentStoreError;
 use biplane_io::packet_filter::{GateError, GateSettings};
@@ -89,13 +90,15 @@ impl GatewayParts {
             access_log: settings.access_log.clone(),
             ..GatewaySettings::new(settings.name.clone(), Incarnation::default())
         };
-        let text = |path: &Path| {
-            let file = path.display().to_string();
-            std::fs::read_to_string(path)
-                .map_err(|error| IdentityError::File { file, why: error.to_string() })
+        let unreadable = |path: &Path, error: std::io::Error| IdentityError::File {
+            file: path.display().to_string(),
+            why: error.to_string(),
         };
-        let token = text(&settings.token)?.trim_start_matches('\u{feff}').trim().to_owned();
-        let authority = text(&settings.ca)?;
+        let token = read_text(&settings.token, TEXT_BYTES);
+        let token = token.map_err(|error| unreadable(&settings.token, error))?.trim().to_owned();
+        // The stored routes hold a digest of these bytes, so a byte order mark must stay.
+        let authority = std::fs::read_to_string(&settings.ca);
+        let authority = authority.map_err(|error| unreadable(&settings.ca, error))?;
         let trust = Trust::parse(&settings.ca, authority.as_bytes())?;
         Ok(Self {
             settings: carried,

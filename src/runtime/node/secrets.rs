@@ -9,6 +9,7 @@ use std::sync::atomic::{AtomicBool, Ordering};
 
 use biplane_api::SingleSignOn;
 use biplane_config::text_of;
+use biplane_files::{TEXT_BYTES, read_text};
 use biplane_io::dns::Transfers;
 use biplane_io::notify::Notifier;
 use biplane_model::{FieldValue, NotifyName, WatchedCertificate};
@@ -104,7 +105,7 @@ impl Secrets {
         }
         let file = self.started.tokens.display();
         let rejected = |why: String| format!("{file}: {why}; its old tokens stay valid");
-        let read = std::fs::read_to_string(&self.started.tokens).map(|text| Tokens::parse(&text));
+        let read = read_text(&self.started.tokens, TEXT_BYTES).map(|text| Tokens::parse(&text));
         let is_empty = matches!(read, Ok(Err(TokenFileError::Empty)));
         let was_empty = self.was_empty.swap(is_empty, Ordering::Relaxed);
         if is_empty {
@@ -187,7 +188,7 @@ fn read_settings(file: &Path) -> Result<NodeSettings, String> {
     let name = file.display().to_string();
     let bytes = std::fs::read(file).map_err(|error| format!("{name}: {error}"))?;
     // Drop the parse errors. They quote lines of the file, which must not appear in an alarm.
-    let settings = text_of(&name, bytes).and_then(|text| parse_node(file, &text));
+    let settings = text_of(&name, &bytes).and_then(|text| parse_node(file, &text));
     settings.map_err(|_| format!("{name} is not valid: `biplane config check {name}` shows why"))
 }
 

@@ -33,8 +33,7 @@ pub(super) fn parse(text: &str) -> Result<Scenario, Vec<ScenarioError>> {
     let mut times: Vec<(usize, Micros)> = Vec::new();
     let mut lines = Vec::new();
     let mut on = Vec::new();
-    // Some editors add a byte order mark.
-    for (number, line) in text.trim_start_matches('\u{feff}').lines().enumerate() {
+    for (number, line) in text.lines().enumerate() {
         let number = number + 1;
         if number > LINES {
             let what = format!("a scenario has no more than {LINES} lines");
