@@ -3,7 +3,6 @@
 
 use std::sync::LazyLock;
 
-use biplane_model::bits::hex;
 use sha2::{Digest as _, Sha256};
 
 macro_rules! files {
@@ -28,7 +27,7 @@ const FILES: &[(&str, &str)] = files!(
 pub static TAG: LazyLock<String> = LazyLock::new(|| {
     let texts = FILES.iter().map(|(_, text)| *text).chain([PAGE]);
     let hash = texts.fold(Sha256::new(), Sha256::chain_update).finalize();
-    format!("\"{}\"", hex(&hash[..12]))
+    format!("\"{}\"", hex::encode(&hash[..12]))
 });
 
 /// Returns the text of a file in `page/`.

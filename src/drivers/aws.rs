@@ -8,10 +8,10 @@ mod issue;
 mod profile;
 mod source;
 
-use biplane_model::WallTime;
-use biplane_model::bits::hex;
-use hmac::{Hmac, Mac as _};
-use sha2::{Digest as _, Sha256};
+use std::time::SystemTime;
+
+use aws_sigv4::http_request::{SignableBody, SignableRequest, SigningError, SigningSettings, sign};
+use aws_sigv4::sign::v4::SigningParams;
 
 pub(super) use cache::CredentialCache;
 pub(super) use issue::IssuerClient;
@@ -29,9 +29,8 @@ pub(super) struct Credentials {
 pub(super) struct Unsigned<'a> {
     pub(super) method: &'a str,
     pub(super) host: &'a str,
-    pub(super) path: &'a str,
-    /// The query string, sorted by name and percent-encoded.
-    pub(super) query: &'a str,
+    /// The path and the query.
+    pub(super) target: &'a str,
     pub(super) body: &'a str,
 }
 
@@ -41,37 +40,22 @@ impl Credentials {
         &self,
         request: &Unsigned<'_>,
         region: &str,
-        now: WallTime,
-    ) -> Vec<(&'static str, String)> {
-        let time = now.to_string().replace(['-', ':'], "");
-        let day = &time[..8];
-        let time = format!("{}Z", &time[..15]);
-        let mut headers = vec![("host", request.host.to_owned()), ("x-amz-date", time.clone())];
-        headers.extend(self.token.clone().map(|token| ("x-amz-security-token", token)));
-        let names = headers.iter().map(|(name, _)| *name).collect::<Vec<_>>().join(";");
-        let lines: Vec<_> =
-            headers.iter().map(|(name, value)| format!("{name}:{value}\n")).collect();
-        let digest = |text: &str| hex(&Sha256::digest(text));
-        let Unsigned { method, path, query, body, .. } = request;
-        let canonical = [method, path, query, &*lines.concat(), &*names, &*digest(body)].join("\n");
-        let scope = format!("{day}/{region}/route53/aws4_request");
-        let text = format!("AWS4-HMAC-SHA256\n{time}\n{scope}\n{}", digest(&canonical));
-        let steps = [day, region, "route53", "aws4_request", &text];
-        let signature = steps.into_iter().fold(format!("AWS4{}", self.secret).into_bytes(), mac);
-        let id = &self.id;
-        let signature = hex(&signature);
-        // The client adds `host` itself.
-        headers[0] = (
-            "authorization",
-            format!(
-                "AWS4-HMAC-SHA256 Credential={id}/{scope}, SignedHeaders={names}, Signature={signature}"
-            ),
-        );
-        headers
+    ) -> Result<Vec<(&'static str, String)>, SigningError> {
+        let Self { id, secret, token } = self.clone();
+        let identity =
+            aws_credential_types::Credentials::new(id, secret, token, None, "biplane").into();
+        let params = SigningParams::builder()
+            .identity(&identity)
+            .region(region)
+            .name("route53")
+            .time(SystemTime::now())
+            .settings(SigningSettings::default())
+            .build()
+            .expect("every parameter is set");
+        let host = std::iter::once(("host", request.host));
+        let body = SignableBody::Bytes(request.body.as_bytes());
+        let signable = SignableRequest::new(request.method, request.target, host, body)?;
+        let (headers, _) = sign(signable, &params.into())?.into_parts().0.into_parts();
+        Ok(headers.iter().map(|header| (header.name(), header.value().to_owned())).collect())
     }
-}
-
-fn mac(key: Vec<u8>, text: &str) -> Vec<u8> {
-    let mac = Hmac::<Sha256>::new_from_slice(&key).expect("HMAC takes a key of any length");
-    mac.chain_update(text).finalize().into_bytes().to_vec()
 }

@@ -1,27 +1,30 @@
-//! A minimal XML reader for Route 53 responses. They have no attributes below the root, no CDATA,
-//! and no element inside one of the same name.
+//! Finds elements in Route 53's responses. They stay raw XML, because a deletion must repeat a record
+//! set exactly.
 
-/// Returns the raw content of each element called `name`.
+use quick_xml::Reader;
+use quick_xml::escape::unescape;
+use quick_xml::events::Event;
+
+/// Returns the raw content of each element called `name`, up to the first syntax error.
 pub(super) fn elements<'a>(xml: &'a str, name: &str) -> Vec<&'a str> {
-    let open = format!("<{name}>");
-    let close = format!("</{name}>");
-    xml.split(&open).skip(1).filter_map(|rest| Some(rest.split_once(&close)?.0)).collect()
+    let mut reader = Reader::from_str(xml);
+    let mut found = Vec::new();
+    loop {
+        match reader.read_event() {
+            Ok(Event::Start(tag)) if tag.name().0 == name => {
+                let Ok(span) = reader.read_to_end(tag.name()) else { return found };
+                found.extend(xml.get(span.start as usize..span.end as usize));
+            }
+            Ok(Event::Eof) | Err(_) => return found,
+            Ok(_) => {}
+        }
+    }
 }
 
 /// Returns the trimmed, unescaped text of each element called `name`.
 pub(super) fn texts(xml: &str, name: &str) -> Vec<String> {
-    let entities = [
-        ("&quot;", "\""),
-        ("&#34;", "\""),
-        ("&apos;", "'"),
-        ("&lt;", "<"),
-        ("&gt;", ">"),
-        ("&amp;", "&"),
-    ];
-    let text = |raw: &str| {
-        entities.iter().fold(raw.trim().to_owned(), |text, (from, to)| text.replace(from, to))
-    };
-    elements(xml, name).into_iter().map(text).collect()
+    let text = |raw: &str| unescape(raw).map_or_else(|_| raw.to_owned(), String::from);
+    elements(xml, name).into_iter().map(str::trim).map(text).collect()
 }
 
 /// Returns the text of the first element called `name`, or an empty string.

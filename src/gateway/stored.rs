@@ -9,7 +9,6 @@ use std::time::SystemTime;
 use biplane_files::write_through;
 use biplane_kernel::controller::RouteTable;
 use biplane_model::Fingerprint;
-use biplane_model::bits::hex;
 use biplane_net::identity::Trust;
 use serde::{Deserialize, Serialize};
 use sha2::{Digest as _, Sha256};
@@ -71,7 +70,7 @@ pub enum StoredFault {
 impl StoredRoutes {
     /// Creates a handle to the file in `dir`, for the cluster with the CA file `authority`.
     pub fn new(dir: &Path, authority: &[u8]) -> Self {
-        let cluster = hex(&Sha256::digest(authority));
+        let cluster = hex::encode(Sha256::digest(authority));
         let authorities = Trust::parse(dir, authority).unwrap_or_default().fingerprints();
         Self { dir: dir.to_owned(), cluster, authorities }
     }

@@ -22,13 +22,3 @@ pub const fn next_splitmix(state: &mut u64) -> u64 {
     *state = state.wrapping_add(SPLITMIX_STEP);
     number
 }
-
-/// Returns two lowercase hexadecimal digits for each byte.
-pub fn hex(bytes: &[u8]) -> String {
-    // This runs for every applied entry, and `format!` is too slow for that.
-    let mut text = String::with_capacity(2 * bytes.len());
-    for half in bytes.iter().flat_map(|byte| [byte >> 4, byte & 15]) {
-        text.push(char::from(b"0123456789abcdef"[usize::from(half)]));
-    }
-    text
-}

@@ -6,7 +6,6 @@ use std::time::Duration;
 use serde::{Deserialize, Serialize};
 use sha2::{Digest as _, Sha256};
 
-use crate::bits::hex;
 use crate::{WallTime, whole_ms};
 
 /// A certificate raises an alarm at most this many days before it expires.
@@ -82,7 +81,7 @@ pub struct Fingerprint(String);
 impl Fingerprint {
     /// Returns the fingerprint of a certificate in DER.
     pub fn of(certificate: &[u8]) -> Self {
-        Self(hex(&Sha256::digest(certificate)[..8]))
+        Self(hex::encode(&Sha256::digest(certificate)[..8]))
     }
 }
 

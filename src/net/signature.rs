@@ -1,6 +1,5 @@
 //! The signature of the webhooks that Biplane calls for alarms and for drivers.
 
-use biplane_model::bits::hex;
 use hmac::{Hmac, Mac as _};
 use sha2::Sha256;
 
@@ -8,7 +7,7 @@ use sha2::Sha256;
 /// so a receiver can recognise an old message.
 pub fn signature(secret: &[u8], seconds: u64, body: &[u8]) -> String {
     let sum = hmac(secret, &[format!("{seconds}.").as_bytes(), body].concat());
-    format!("t={seconds},v1={}", hex(&sum))
+    format!("t={seconds},v1={}", hex::encode(sum))
 }
 
 /// Returns the HMAC-SHA-256 of a message.

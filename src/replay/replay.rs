@@ -7,7 +7,6 @@ use std::io;
 use std::panic::{AssertUnwindSafe, catch_unwind};
 use std::path::Path;
 
-use biplane_model::bits::hex;
 use biplane_model::{Incarnation, MemberId, WallTime};
 use biplane_storage::journal::{
     Beginning, End, Gap, Header, Part, SegmentError, SegmentReader, build, find, open, write_kernel,
@@ -257,7 +256,7 @@ fn follows(
     })?;
     let then = sum(beginning)?;
     let now = last.kernel?;
-    let short = |sum: [u8; 32]| format!("kernel {}", hex(&sum[..8]));
+    let short = |sum: [u8; 32]| format!("kernel {}", hex::encode(&sum[..8]));
     (then != now).then(|| Difference {
         input: header.inputs,
         kind: "the beginning",

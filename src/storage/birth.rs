@@ -14,7 +14,6 @@ use std::os::unix::fs::{OpenOptionsExt as _, PermissionsExt as _};
 use std::path::Path;
 
 use biplane_model::MemberId;
-use biplane_model::bits::hex;
 
 use super::error::StoreError;
 use super::redb_store::{Identity, RedbStore};
@@ -35,7 +34,7 @@ pub(super) const TOKEN_BYTES: u64 = 256;
 /// Formats a birth token: `entropy` (at least 16 bytes) in hexadecimal, followed by the
 /// controllers' ids.
 pub fn birth_token(entropy: &[u8], controllers: impl IntoIterator<Item = MemberId>) -> String {
-    let mut token = hex(entropy);
+    let mut token = hex::encode(entropy);
     token.push_str(MEMBERS);
     for (place, controller) in controllers.into_iter().enumerate() {
         let _ = write!(token, "{}{controller}", if place == 0 { "" } else { "," });
@@ -46,7 +45,7 @@ pub fn birth_token(entropy: &[u8], controllers: impl IntoIterator<Item = MemberI
 /// Formats the birth token of a controller that joins a running cluster. The token lists no
 /// founders, so the controller votes only once the log makes it a voter.
 pub fn join_token(entropy: &[u8], controller: MemberId) -> String {
-    format!("{}{JOINS}{controller}", hex(entropy))
+    format!("{}{JOINS}{controller}", hex::encode(entropy))
 }
 
 /// Returns the joining controller's id, if this is a join token.

@@ -4,7 +4,6 @@
 use std::time::Duration;
 
 use axum::http::{HeaderMap, HeaderValue, header};
-use biplane_model::bits::hex;
 
 use crate::limits::{COOKIE_BYTES, LOGIN_FLOW_LASTS, LOGIN_LASTS};
 use crate::oidc::is_ticket;
@@ -32,16 +31,13 @@ pub(crate) fn token(headers: &HeaderMap) -> Option<String> {
     if is_ticket(&joined) {
         return Some(joined);
     }
-    let digit = |byte: &u8| char::from(*byte).to_digit(16);
-    let pairs = value(headers, NAME)?.as_bytes().chunks(2);
-    let bytes = pairs.map(|pair| u8::try_from(digit(&pair[0])? * 16 + digit(pair.get(1)?)?).ok());
-    String::from_utf8(bytes.collect::<Option<_>>()?).ok()
+    String::from_utf8(hex::decode(value(headers, NAME)?).ok()?).ok()
 }
 
 /// Returns the `Set-Cookie` header for this token. The token is hex-encoded, because it may contain
 /// characters that cookies cannot.
 pub(super) fn set(token: &str) -> HeaderValue {
-    header_of(NAME, "Strict", &hex(token.as_bytes()), LOGIN_LASTS)
+    header_of(NAME, "Strict", &hex::encode(token), LOGIN_LASTS)
 }
 
 /// Returns the `Set-Cookie` headers for a valid ticket. They also remove the rest of a longer one.

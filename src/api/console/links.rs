@@ -8,7 +8,6 @@ use std::time::Instant;
 use axum::extract::State;
 use axum::http::{HeaderMap, StatusCode};
 use axum::response::Response;
-use biplane_model::bits::hex;
 use biplane_net::identity::token_hash;
 use serde::{Deserialize, Serialize};
 
@@ -82,7 +81,7 @@ pub(crate) async fn create(
     })?;
     let mut entropy = [0; 16];
     getrandom::fill(&mut entropy).map_err(|error| internal(&error.to_string()))?;
-    let code = hex(&entropy);
+    let code = hex::encode(entropy);
     state.console.links.add(&code, token, Instant::now());
     let valid_ms = LOGIN_LINK_LASTS.as_secs() * 1_000;
     let origin = own_console(&state).filter(|_| is_ticket(token)).map(|url| url.to_string());

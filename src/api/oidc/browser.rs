@@ -9,7 +9,6 @@ use axum::extract::State;
 use axum::http::{HeaderMap, Method, StatusCode, header};
 use axum::response::{IntoResponse as _, Response};
 use biplane_model::MemberName;
-use biplane_model::bits::hex;
 use biplane_net::identity::token_hash;
 use openidconnect::{CsrfToken, Nonce, PkceCodeVerifier, RedirectUrl};
 use serde::{Deserialize, Serialize};
@@ -79,7 +78,7 @@ pub(crate) async fn begin(
     let sso = ready(&state).await?;
     let mut entropy = [0; 32];
     getrandom::fill(&mut entropy).map_err(|error| internal(&error.to_string()))?;
-    let secret = hex(&entropy);
+    let secret = hex::encode(entropy);
     let url = sso.provider.begin_code_flow(code_flow(&secret, &headers)?).await;
     let url = url.map_err(|error| failed(&state, &peer, error))?.into();
     let mut response = rendered(StatusCode::OK, &OidcBegun { url })?;

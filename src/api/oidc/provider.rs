@@ -8,7 +8,6 @@ use std::time::Instant;
 use axum::http::{Request, header};
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
-use biplane_model::bits::hex;
 use biplane_model::legible;
 use openidconnect::core::{CoreAuthenticationFlow, CoreClient, CoreJsonWebKeySet};
 use openidconnect::url::{Url, form_urlencoded};
@@ -191,7 +190,7 @@ impl Provider {
         }
         let mut entropy = [0; 32];
         getrandom::fill(&mut entropy).map_err(unusable)?;
-        let verifier = PkceCodeVerifier::new(hex(&entropy));
+        let verifier = PkceCodeVerifier::new(hex::encode(entropy));
         let challenge = PkceCodeChallenge::from_code_verifier_sha256(&verifier);
         let form = [
             ("scope", scopes),

@@ -6,7 +6,6 @@ use std::io::{self, BufWriter, Write as _};
 
 use biplane_kernel::ledger::AuditHead;
 use biplane_model::WallTime;
-use biplane_model::bits::hex;
 use serde::{Deserialize, Serialize};
 use sha2::{Digest as _, Sha256};
 
@@ -45,7 +44,7 @@ pub(super) struct Sum {
 
 /// Finalises a hash and returns it in hexadecimal.
 pub(super) fn digits(sum: Sha256) -> String {
-    hex(&sum.finalize())
+    hex::encode(sum.finalize())
 }
 
 /// A writer for an export, which hashes all that it writes.

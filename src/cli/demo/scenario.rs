@@ -7,7 +7,6 @@ use biplane_api::client::{ANY, ApiResponse};
 use biplane_api::{AcceptedBody, SwitchBody};
 use biplane_kernel::controller::{Readiness, SwitchoverRecord};
 use biplane_kernel::switchover::{Kind, State};
-use biplane_model::bits::hex;
 use biplane_model::{PlaneName, whole_ms};
 use biplane_runtime::clock::Clock;
 use serde::Serialize;
@@ -125,7 +124,7 @@ pub(super) trait Scenario: Sized {
     async fn switch_once(&mut self, to: &str, reason: &str) -> Result<SwitchoverRecord, String> {
         let to = PlaneName::new(to).map_err(|error| error.to_string())?;
         let body = SwitchBody { to: Some(to), reason: reason.to_owned(), ..SwitchBody::default() };
-        let key = hex(&Clock.entropy()[..8]);
+        let key = hex::encode(&Clock.entropy()[..8]);
         let path = format!("/v1/groups/{}/switch", Self::GROUP);
         let answer = self.reach().client.post_json_over(&path, &body, ANY, Some(&key)).await;
         let answer: ApiResponse<AcceptedBody> = answer.map_err(|error| error.to_string())?;

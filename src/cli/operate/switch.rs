@@ -7,7 +7,6 @@ use biplane_api::client::{ApiError, ApiResponse};
 use biplane_api::{AcceptedBody, AskedBody, CertifyBody, SwitchBody};
 use biplane_kernel::controller::{GroupStatus, OnLoss, Plan, SwitchKind, SwitchoverRecord};
 use biplane_kernel::switchover::{AcceptedLoss, Hook, State, Step};
-use biplane_model::bits::hex;
 use biplane_model::{
     Epoch, GroupName, PlaneName, ReasonKind, RuleName, TeamName, VerificationResult,
 };
@@ -407,7 +406,7 @@ pub(super) fn warn(json: bool, warnings: &[String]) {
 
 /// Generates a random idempotency key.
 pub(super) fn fresh_key() -> String {
-    hex(&Clock.entropy()[..16])
+    hex::encode(&Clock.entropy()[..16])
 }
 
 /// Converts an API error. For an unknown outcome, the advice gives the URL to check and the key

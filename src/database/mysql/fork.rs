@@ -119,7 +119,7 @@ impl Mysql {
 
 fn fork_id(transactions: &GtidSet, primary: &Snapshot) -> String {
     let digest = Sha256::digest(format!("{transactions} {}", primary.uuid));
-    digest.iter().take(6).map(|byte| format!("{byte:02x}")).collect()
+    hex::encode(&digest[..6])
 }
 
 /// Returns whether a server without transactions has data that did not come from `primary`.

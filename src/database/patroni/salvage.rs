@@ -28,7 +28,7 @@ const CHUNK_BYTES: u64 = 1 << 20;
 pub(super) fn fork_id(own: &Progress, extra: &[Stretch], complete: bool) -> String {
     let begin = extra.first().map(|it| it.begin).unwrap_or_default();
     let digest = Sha256::digest(format!("{} {begin} {complete}", own.name()));
-    digest.iter().take(6).map(|byte| format!("{byte:02x}")).collect()
+    hex::encode(&digest[..6])
 }
 
 impl Patroni {

@@ -2,11 +2,11 @@
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
-use std::time::{Duration, SystemTime};
+use std::time::Duration;
 
 use biplane_kernel::driver::Failure;
 use biplane_kernel::driver::limits::{BACKOFF_FIRST, BACKOFF_MAX};
-use biplane_model::{WallTime, span_words};
+use biplane_model::span_words;
 use hyper::Method;
 use tokio::time::{Instant, sleep, timeout};
 
@@ -165,13 +165,18 @@ impl Api {
             changes => (Method::POST, "/", batch(changes)),
         };
         let base = url.path.trim_end_matches('/');
-        let path = &format!("{base}/2013-04-01/hostedzone/{zone_id}/rrset{slash}");
-        let now = SystemTime::UNIX_EPOCH.elapsed().unwrap_or_default().as_secs();
-        let unsigned =
-            Unsigned { method: method.as_str(), host: &url.authority(), path, query, body: &body };
-        let mut headers = credentials.sign(&unsigned, region, WallTime(now * 1000));
+        let path = format!("{base}/2013-04-01/hostedzone/{zone_id}/rrset{slash}");
+        let path = if query.is_empty() { path } else { format!("{path}?{query}") };
+        let unsigned = Unsigned {
+            method: method.as_str(),
+            host: &url.authority(),
+            target: &path,
+            body: &body,
+        };
+        let mut headers = credentials
+            .sign(&unsigned, region)
+            .map_err(|error| Failure::Invalid(format!("cannot sign the request: {error}")))?;
         headers.push(("content-type", "application/xml".to_owned()));
-        let path = if query.is_empty() { path.clone() } else { format!("{path}?{query}") };
         self.http
             .send(url, Call { method, target: &path, headers: &headers, body, secret: None })
             .await

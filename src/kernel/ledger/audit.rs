@@ -2,7 +2,6 @@
 
 use std::sync::Arc;
 
-use biplane_model::bits::hex;
 use bytes::Bytes;
 use serde::{Deserialize, Serialize};
 use sha2::{Digest, Sha256};
@@ -56,7 +55,7 @@ fn link(before: &str, index: u64, term: u64, bytes: &[u8]) -> String {
     hash.update(index.to_be_bytes());
     hash.update(term.to_be_bytes());
     hash.update(bytes);
-    hex(&hash.finalize())
+    hex::encode(hash.finalize())
 }
 
 /// An applied entry and its position in the chain.
@@ -80,7 +79,7 @@ impl AuditRecord {
         let text = std::str::from_utf8(&self.data).map(str::to_owned);
         let (entry, bytes) = match text {
             Ok(text) => (Some(text), None),
-            Err(_) => (None, Some(hex(&self.data))),
+            Err(_) => (None, Some(hex::encode(&self.data))),
         };
         let before = self.before.to_string();
         let head = self.head.to_string();
@@ -113,7 +112,7 @@ impl AuditLine {
     pub fn is_sound(&self) -> bool {
         let bytes = match (&self.entry, &self.bytes) {
             (Some(text), None) => Some(text.as_bytes().to_vec()),
-            (None, Some(digits)) => unhex(digits),
+            (None, Some(digits)) => hex::decode(digits).ok(),
             _ => None,
         };
         bytes.is_some_and(|bytes| link(&self.before, self.index, self.term, &bytes) == self.head)
@@ -152,15 +151,6 @@ impl Audit {
         let index = self.recent.last().map_or(0, |link| link.index);
         AuditHead { count: self.count, index, head: self.head.to_string() }
     }
-}
-
-fn unhex(digits: &str) -> Option<Vec<u8>> {
-    let digit = |byte: u8| char::from(byte).to_digit(16).and_then(|digit| u8::try_from(digit).ok());
-    let byte = |pair: &[u8]| match pair {
-        [high, low] => Some((digit(*high)? << 4) | digit(*low)?),
-        _ => None,
-    };
-    digits.as_bytes().chunks(2).map(byte).collect()
 }
 
 #[cfg(test)]

@@ -2,7 +2,6 @@
 
 use std::io::{BufWriter, Read as _, Write};
 
-use biplane_model::bits::hex;
 use biplane_model::{JsonError, read_json};
 use lz4_flex::frame::{FrameDecoder, FrameEncoder, FrameInfo};
 use serde::{Deserialize, Deserializer, Serialize};
@@ -88,7 +87,7 @@ impl Ledger {
     pub fn digest(&self) -> String {
         let mut sum = Sha256::new();
         write_json(self, &mut sum);
-        hex(&sum.finalize())
+        hex::encode(sum.finalize())
     }
 
     /// Deserializes a ledger that is a field of another structure, and rebuilds its derived fields.
@@ -135,7 +134,7 @@ mod tests {
         let ledger = Ledger::default();
         let packed = ledger.pack();
         assert_eq!(Ledger::from_bytes(&packed).expect("a snapshot").to_bytes(), ledger.to_bytes());
-        assert_eq!(ledger.digest(), hex(&Sha256::digest(ledger.to_bytes())));
+        assert_eq!(ledger.digest(), hex::encode(Sha256::digest(ledger.to_bytes())));
         // Damage after the last block is harmless. No damage may cause a panic or yield a different
         // state.
         let cut = (0..packed.len()).map(|len| packed[..len].to_vec());

@@ -4,7 +4,6 @@
 use std::path::Path;
 use std::time::Duration;
 
-use biplane_model::bits::hex;
 use biplane_model::{AccessRole, Expiry, PrincipalName, WallTime};
 use rcgen::{
     BasicConstraints, CertificateParams, DnType, ExtendedKeyUsagePurpose, IsCa, Issuer, KeyPair,
@@ -129,7 +128,7 @@ impl Authority {
     pub fn successor(cluster: &str) -> Result<Self, IdentityError> {
         let key = KeyPair::generate().map_err(issue)?;
         let public = key.public_key_raw();
-        let mark = hex(&public[public.len().saturating_sub(4)..]);
+        let mark = hex::encode(&public[public.len().saturating_sub(4)..]);
         Self::named(format!("biplane {cluster} {mark}"), key)
     }
 

@@ -4,7 +4,6 @@ use std::collections::BTreeSet;
 use std::path::Path;
 
 use biplane_files::{TEXT_BYTES, read_text};
-use biplane_model::bits::hex;
 use biplane_model::{AccessRole, GroupName, Principal, PrincipalName, TeamName, WallTime};
 use sha2::{Digest, Sha256};
 
@@ -35,14 +34,14 @@ pub struct Tokens {
 
 /// Returns a token made from 32 bytes of entropy, and its hash.
 pub fn new_token(entropy: [u8; 32]) -> (String, String) {
-    let token = format!("{PREFIX}{}", hex(&entropy));
+    let token = format!("{PREFIX}{}", hex::encode(entropy));
     let hash = token_hash(&token);
     (token, hash)
 }
 
 /// Returns the SHA-256 hash of a token, in hex. Tokens are random, so a fast hash is enough.
 pub fn token_hash(token: &str) -> String {
-    hex(&Sha256::digest(token.as_bytes()))
+    hex::encode(Sha256::digest(token.as_bytes()))
 }
 
 /// The reason why the text of a tokens file is invalid.

@@ -17,7 +17,6 @@ use std::time::Duration;
 use biplane_api::RejoinBody;
 use biplane_kernel::controller::{DatabaseSummary, SwitchoverRecord};
 use biplane_model::Fork;
-use biplane_model::bits::hex;
 use biplane_runtime::clock::Clock;
 use client::{DATABASE, Password, Session, USER, Writer};
 use host::Host;
@@ -81,7 +80,7 @@ impl DatabaseStory {
         Ok(Self {
             hosts: [EAST, WEST].map(|plane| Host::new(plane, room.path(), &block, &installed)),
             installed,
-            password: Password(hex(&Clock.entropy()[..16])),
+            password: Password(hex::encode(&Clock.entropy()[..16])),
             writer: Writer::new(),
             reach: Reach::in_directory(&room.path().join(super::files::CLIENT))?,
             world: World::new(block, room.path()),

@@ -5,7 +5,6 @@
 use std::collections::BTreeMap;
 use std::ops::ControlFlow;
 
-use biplane_model::bits::hex;
 use biplane_model::{Moment, pairs};
 use serde::{Deserialize, Serialize};
 use sha2::{Digest as _, Sha256};
@@ -453,5 +452,5 @@ fn body_hash(switch: &SwitchRequest) -> String {
         (loss, false) => serde_json::to_vec(&(group, to, kind, reason, loss, overrides)),
     };
     let body = body.expect("names and words are all JSON");
-    hex(&Sha256::digest(body))
+    hex::encode(Sha256::digest(body))
 }
