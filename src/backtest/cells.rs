@@ -1,6 +1,7 @@
 //! Parses times and numbers in the formats that spreadsheets and exports commonly use.
 
-use biplane_model::WallTime;
+use jiff::fmt::temporal::Pieces;
+use jiff::tz::Offset;
 
 /// Parses a date with an optional time, as in RFC 3339 or `31.01.2026 12:00`, into Unix seconds.
 /// The default time zone is UTC.
@@ -10,34 +11,19 @@ pub fn date_time(text: &str) -> Option<f64> {
         [day, month, year] if year.len() == 4 => format!("{year}-{month}-{day}"),
         _ => date.replace(['/', '.'], "-"),
     };
-    let midnight = (WallTime::of_date(&date)?.0 / 1_000) as f64;
-    if rest.is_empty() {
-        return Some(midnight);
+    let clock = if rest.is_empty() { "00:00" } else { rest.strip_prefix(['T', 't', ' '])? };
+    // Spreadsheets write the hour with one digit.
+    let (hour, rest) = clock.split_once(':')?;
+    let rest = rest.trim_end().trim_end_matches("UTC").trim_end_matches("GMT").replace(' ', "");
+    let text = format!("{date}T{hour:0>2}:{rest}");
+    let pieces = Pieces::parse(&text).ok()?;
+    // A zone's name, as in `12:00[Europe/Berlin]`, must not be read as UTC.
+    if hour.is_empty() || pieces.time_zone_annotation().is_some() {
+        return None;
     }
-    let rest = rest.strip_prefix(['T', 't', ' '])?;
-    let end = rest.find(|c: char| !c.is_ascii_digit() && !":.,".contains(c)).unwrap_or(rest.len());
-    let (clock, zone) = rest.split_at(end);
-    let offset = match zone.trim() {
-        "" | "Z" | "z" | "UTC" | "GMT" => 0.0,
-        zone => {
-            let sign = if zone.starts_with('-') { -1.0 } else { 1.0 };
-            let digits = zone.strip_prefix(['+', '-'])?.replace(':', "");
-            let (hours, minutes) = digits.split_at_checked(2)?;
-            sign * of_day(&format!("{hours}:{minutes:0>2}"))?
-        }
-    };
-    Some(midnight + of_day(clock)? - offset)
-}
-
-/// Parses `H:MM` or `H:MM:SS.fff` into seconds since midnight.
-fn of_day(clock: &str) -> Option<f64> {
-    let mut parts = clock.splitn(3, ':');
-    let hours = parts.next()?.parse::<u8>().ok()?;
-    let minutes = parts.next()?.parse::<u8>().ok()?;
-    let seconds =
-        parts.next().map_or(Some(0.0), |part| part.replace(',', ".").parse::<f64>().ok())?;
-    (hours < 24 && minutes < 60 && seconds < 61.0)
-        .then(|| f64::from(hours) * 3_600.0 + f64::from(minutes) * 60.0 + seconds)
+    let offset = pieces.to_numeric_offset().unwrap_or(Offset::UTC);
+    let time = offset.to_timestamp(pieces.date().to_datetime(pieces.time()?)).ok()?;
+    Some(time.as_duration().as_secs_f64())
 }
 
 /// Returns whether a cell is empty or holds a marker for a missing value, such as `NaN`.
@@ -110,6 +96,7 @@ mod tests {
         ] {
             assert_eq!(date_time(text), Some(1_709_296_200.0), "{text}");
         }
+        assert_eq!(date_time("01.01.1970 1:00:00,5"), Some(3_600.5));
         assert_eq!(date_time("1970-01-02"), Some(86_400.0));
         for text in
             ["01/03/2024", "2024-02-30", "2024-03-01T25:00", "2024-03-01 1:00 PM", "2024-03-0é"]

@@ -67,17 +67,11 @@ pub fn shortened(text: &str, most: usize) -> String {
 
 /// Wraps a sentence for a terminal of 80 columns. All lines but the first begin with `indent`.
 pub fn wrapped(text: &str, indent: &str) -> String {
-    let mut lines = vec![String::new()];
-    for word in text.split(' ') {
-        match lines.last_mut() {
-            Some(line) if line.is_empty() => line.push_str(word),
-            Some(line) if line.chars().count() + word.chars().count() < 79 => {
-                line.extend([" ", word])
-            }
-            _ => lines.push(format!("{indent}{word}")),
-        }
-    }
-    lines.join("\n") + "\n"
+    let options = textwrap::Options::new(79)
+        .subsequent_indent(indent)
+        .break_words(false)
+        .word_splitter(textwrap::WordSplitter::NoHyphenation);
+    textwrap::fill(text.trim_start_matches(' '), options) + "\n"
 }
 
 #[cfg(test)]

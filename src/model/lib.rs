@@ -2,9 +2,9 @@
 //! plain data with parsing, formatting and arithmetic. Like the kernel, they use no clock and no I/O.
 
 mod access;
+mod adapters;
 mod address;
 mod affinity;
-pub mod as_text;
 mod base64;
 pub mod bits;
 mod certificate;
@@ -28,7 +28,6 @@ mod nearest;
 mod network;
 mod origin;
 pub mod packed;
-pub mod pairs;
 mod person;
 mod probe;
 mod probe_kind;
@@ -48,6 +47,7 @@ mod verdict;
 mod verification;
 
 pub use access::{AccessRole, NoSuchRole, Principal};
+pub use adapters::{AsText, Pairs};
 pub use address::Address;
 pub use affinity::{Affinity, StickyKey};
 pub use base64::base64;

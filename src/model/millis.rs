@@ -1,4 +1,6 @@
 //! Encodes a `Duration` as whole milliseconds. Use it with `#[serde(with)]`.
+//!
+//! `serde_with` rounds where this truncates, which would change stored bytes.
 
 use std::time::Duration;
 

@@ -1,55 +1,37 @@
 //! IP networks in CIDR notation, such as `192.0.2.0/24`, or single addresses.
 
 use std::fmt;
-use std::net::{IpAddr, Ipv6Addr};
+use std::net::IpAddr;
 use std::str::FromStr;
 
+use ipnet::IpNet;
 use serde::{Deserialize, Deserializer, Serialize, Serializer};
 
 /// An IP address with a prefix length.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 #[cfg_attr(feature = "schemas", derive(schemars::JsonSchema), schemars(with = "String"))]
-pub struct Network {
-    address: IpAddr,
-    bits: u8,
-}
+pub struct Network(IpNet);
 
 impl Network {
     /// Returns whether the network contains `address`. An IPv4-mapped IPv6 address counts as IPv4.
     pub fn contains(&self, address: IpAddr) -> bool {
-        let own = self.address;
-        let other = address.to_canonical();
-        own.is_ipv4() == other.is_ipv4() && (wide(own) ^ wide(other)) & self.mask() == 0
+        self.0.contains(&address.to_canonical())
     }
 
     /// Returns whether the networks have an address in common.
     pub fn overlaps(&self, other: &Self) -> bool {
-        self.contains(other.address) || other.contains(self.address)
+        self.contains(other.0.addr()) || other.contains(self.0.addr())
     }
 
     /// Returns the address and the prefix length.
-    pub const fn parts(&self) -> (IpAddr, u8) {
-        (self.address, self.bits)
-    }
-
-    /// Returns the prefix mask for the output of [`wide`].
-    fn mask(&self) -> u128 {
-        u128::MAX.checked_shl(128 - u32::from(self.bits)).unwrap_or(0)
-    }
-}
-
-/// Returns the bits of an address, left-aligned in 128 bits.
-fn wide(address: IpAddr) -> u128 {
-    match address {
-        IpAddr::V4(address) => u128::from(address.to_bits()) << 96,
-        IpAddr::V6(address) => address.to_bits(),
+    pub fn parts(&self) -> (IpAddr, u8) {
+        (self.0.addr(), self.0.prefix_len())
     }
 }
 
 impl From<IpAddr> for Network {
     fn from(address: IpAddr) -> Self {
-        let address = address.to_canonical();
-        Self { address, bits: if address.is_ipv4() { 32 } else { 128 } }
+        Self(address.to_canonical().into())
     }
 }
 
@@ -69,35 +51,24 @@ impl FromStr for Network {
     type Err = String;
 
     fn from_str(text: &str) -> Result<Self, String> {
-        let (address, bits) =
-            text.split_once('/').map_or((text, None), |(address, bits)| (address, Some(bits)));
-        let address: IpAddr = address
-            .trim()
-            .parse()
-            .map_err(|_| format!("`{text}` is not an IP address or a network"))?;
-        let most = if address.is_ipv4() { 32 } else { 128 };
-        let bits = match bits {
-            None => most,
-            Some(bits) => bits
-                .trim()
-                .parse()
-                .ok()
-                .filter(|bits| *bits <= most)
-                .ok_or_else(|| format!("`/{bits}` is not a number from 0 to {most}"))?,
-        };
-        // `::ffff:192.0.2.0/120` is 192.0.2.0/24.
-        if let (IpAddr::V6(wide), 96..) = (address, bits)
-            && let IpAddr::V4(narrow) = Ipv6Addr::to_canonical(&wide)
-        {
-            return Ok(Self { address: narrow.into(), bits: bits - 96 });
+        if let Ok(address) = text.trim().parse::<IpAddr>() {
+            return Ok(address.into());
         }
-        Ok(Self { address, bits })
+        let wrong = || format!("`{text}` is not an IP address or a network");
+        let network: IpNet = text.trim().parse().map_err(|_| wrong())?;
+        // `::ffff:192.0.2.0/120` is 192.0.2.0/24.
+        if let (narrow @ IpAddr::V4(_), bits @ 96..) =
+            (network.addr().to_canonical(), network.prefix_len())
+        {
+            return IpNet::new(narrow, bits - 96).map(Self).map_err(|_| wrong());
+        }
+        Ok(Self(network))
     }
 }
 
 impl fmt::Display for Network {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        write!(f, "{}/{}", self.address, self.bits)
+        write!(f, "{}", self.0)
     }
 }
 

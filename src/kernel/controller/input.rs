@@ -4,9 +4,9 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 use biplane_model::{
-    AlarmId, AskId, DrillId, Epoch, GatewayName, GroupName, HolderName, HostName, Incarnation,
-    MemberId, MemberName, MetricSample, PlaneName, PrincipalName, ProbeResult, RuleName,
-    ServiceName, ShiftId, SwitchoverId, WallTime, as_text,
+    AlarmId, AsText, AskId, DrillId, Epoch, GatewayName, GroupName, HolderName, HostName,
+    Incarnation, MemberId, MemberName, MetricSample, PlaneName, PrincipalName, ProbeResult,
+    RuleName, ServiceName, ShiftId, SwitchoverId, WallTime,
 };
 use bytes::Bytes;
 use serde::{Deserialize, Deserializer, Serialize};
@@ -56,7 +56,7 @@ pub enum Input {
     /// An effect finished.
     Receipt(Receipt),
     /// A client's request.
-    Request(#[serde(with = "as_text")] ClientRequest),
+    Request(#[serde(with = "AsText")] ClientRequest),
     /// A gateway saw a failure on the way to a plane.
     Hint(DataPlaneHint),
     /// A gateway reports the routes that it follows. The report has no `users` or `served`, because journals
@@ -75,7 +75,7 @@ pub enum Input {
     Stopping,
     /// This node's cluster file has changed. It is only compared with the configuration in force,
     /// not applied.
-    ClusterFile(#[serde(with = "as_text")] Arc<Cluster>),
+    ClusterFile(#[serde(with = "AsText")] Arc<Cluster>),
     /// This node's certificate, or its report on the certificates and tokens of others, has
     /// changed.
     Credentials {
@@ -86,15 +86,15 @@ pub enum Input {
     /// This node's report on its backups and on controllers from before a restore has changed.
     Upkeep(UpkeepReport),
     /// A gateway or a driver has checked its paths to the planes.
-    CarrierPaths(#[serde(with = "as_text")] Arc<CarrierReport>),
+    CarrierPaths(#[serde(with = "AsText")] Arc<CarrierReport>),
     /// This node has checked DNS addresses, public endpoints, name servers and receivers.
-    OwnPaths(#[serde(with = "as_text")] Arc<ControllerReport>),
+    OwnPaths(#[serde(with = "AsText")] Arc<ControllerReport>),
     /// Like [`Input::Gateway`], for a report that has observations of users.
-    GatewayWithUsers(#[serde(with = "as_text")] GatewayReport),
+    GatewayWithUsers(#[serde(with = "AsText")] GatewayReport),
     /// Several probes finished, in this order. They share one turn.
     ProbedMany(Vec<ProbeResult>),
     /// An agent reports its host's connections to the other plane.
-    Crossings(#[serde(with = "as_text")] Arc<CrossingReport>),
+    Crossings(#[serde(with = "AsText")] Arc<CrossingReport>),
 }
 
 impl From<GatewayReport> for Input {

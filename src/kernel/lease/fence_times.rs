@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 use std::time::Duration;
 
 use biplane_model::mutants::{self, Mutant};
-use biplane_model::{GroupName, Moment, pairs};
+use biplane_model::{GroupName, Moment, Pairs};
 use serde::{Deserialize, Serialize};
 
 use super::group_lease::{GroupLease, Proof};
@@ -18,7 +18,7 @@ const APPENDED: u64 = u64::MAX;
 /// A restarted process records new times when it applies the entries again, which can only lengthen
 /// the wait.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Hash, Serialize, Deserialize)]
-pub struct FenceTimes(#[serde(with = "pairs")] BTreeMap<(GroupName, u64), Moment>);
+pub struct FenceTimes(#[serde(with = "Pairs")] BTreeMap<(GroupName, u64), Moment>);
 
 impl FenceTimes {
     /// Records that this process has just applied the entry at `index`, which fences the group or

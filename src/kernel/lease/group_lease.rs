@@ -10,7 +10,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
 use biplane_model::mutants::{self, Mutant};
-use biplane_model::{Epoch, HolderName, HostName, PlaneName, pairs};
+use biplane_model::{Epoch, HolderName, HostName, Pairs, PlaneName};
 use serde::{Deserialize, Serialize};
 
 use super::fenced_by::DeviceRequestId;
@@ -123,7 +123,7 @@ pub struct GroupLease {
     /// The highest epoch that was activated or fenced.
     last: Epoch,
     fence: Option<Fence>,
-    #[serde(with = "pairs")]
+    #[serde(with = "Pairs")]
     seats: BTreeMap<RegisteredHolder, Registration>,
     /// The latest device request for each host whose holders the fence waits for.
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]

@@ -7,7 +7,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use biplane_model::mutants::{self, Mutant};
-use biplane_model::{Collect as _, Incarnation, LedgerTime, MemberId, SwitchoverId, pairs};
+use biplane_model::{Collect as _, Incarnation, LedgerTime, MemberId, Pairs, SwitchoverId};
 use serde::{Deserialize, Serialize};
 
 use super::{ClientKey, Outcome, RefusalReason, RequestKey, limits};
@@ -19,11 +19,11 @@ type GivenKey = (String, String);
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(from = "Written")]
 pub(super) struct RequestOutcomes {
-    #[serde(with = "pairs")]
+    #[serde(with = "Pairs")]
     requests: BTreeMap<RequestKey, (LedgerTime, Outcome)>,
     /// For each idempotency key of a switchover request: the time, the hash of the body, and the
     /// resulting switchover.
-    #[serde(with = "pairs")]
+    #[serde(with = "Pairs")]
     keys: BTreeMap<GivenKey, (LedgerTime, String, SwitchoverId)>,
     /// An index by age, oldest first. Every log entry checks for expired outcomes, and there are
     /// too many to scan.
@@ -36,9 +36,9 @@ pub(super) struct RequestOutcomes {
 /// The form in which the outcomes are stored in a snapshot, without the indexes.
 #[derive(Deserialize)]
 struct Written {
-    #[serde(with = "pairs")]
+    #[serde(with = "Pairs")]
     requests: BTreeMap<RequestKey, (LedgerTime, Outcome)>,
-    #[serde(with = "pairs")]
+    #[serde(with = "Pairs")]
     keys: BTreeMap<GivenKey, (LedgerTime, String, SwitchoverId)>,
 }
 

@@ -8,7 +8,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 use std::time::Duration;
 
-use biplane_model::{AlarmId, Collect as _, MemberId, Moment, ReasonKind, pairs, reasons};
+use biplane_model::{AlarmId, Collect as _, MemberId, Moment, Pairs, ReasonKind, reasons};
 use serde::{Deserialize, Serialize};
 
 use super::conditions::{AlarmKey, Conditions};
@@ -27,7 +27,7 @@ pub(crate) struct Alarming {
     /// The earliest time at which the text of open alarms may be updated again.
     reword_at: Moment,
     /// When each condition that is not yet an alarm was first seen.
-    #[serde(with = "pairs")]
+    #[serde(with = "Pairs")]
     seen: BTreeMap<AlarmKey, Moment>,
     /// When the condition of each open alarm disappeared.
     gone: BTreeMap<AlarmId, Moment>,

@@ -4,7 +4,7 @@
 use std::collections::BTreeMap;
 use std::time::Duration;
 
-use biplane_model::{Moment, pairs};
+use biplane_model::{Moment, Pairs};
 use serde::{Deserialize, Serialize};
 
 use crate::controller::limits;
@@ -14,7 +14,7 @@ use crate::lease::{GroupLease, Holder, RegisteredHolder};
 /// The last contact with each holder, either with this process or as reported by another
 /// controller.
 #[derive(Clone, Debug, Default, Serialize, Deserialize)]
-pub struct HolderContacts(#[serde(with = "pairs")] pub(crate) BTreeMap<Holder, Moment>);
+pub struct HolderContacts(#[serde(with = "Pairs")] pub(crate) BTreeMap<Holder, Moment>);
 
 /// Judges from the last contact times whether an agent is alive or silent at `now`.
 #[derive(Clone, Copy, Debug)]

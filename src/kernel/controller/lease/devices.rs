@@ -8,7 +8,7 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use biplane_model::mutants::{self, Mutant};
-use biplane_model::{DeviceName, GroupName, HostName, Moment, PlaneName, Reason, pairs, reasons};
+use biplane_model::{DeviceName, GroupName, HostName, Moment, Pairs, PlaneName, Reason, reasons};
 use serde::{Deserialize, Serialize};
 
 use super::waits::LeaseWaits;
@@ -58,7 +58,7 @@ struct CutOffRequest {
 /// The leader's requests to fencing devices.
 #[derive(Clone, Debug, Serialize, Deserialize)]
 pub(crate) struct Devices {
-    #[serde(with = "pairs")]
+    #[serde(with = "Pairs")]
     by_host: BTreeMap<Key, CutOffRequest>,
     /// The time of the next check.
     due: Moment,

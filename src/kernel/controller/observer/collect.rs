@@ -19,7 +19,7 @@ use crate::ledger::ALARMS_SINCE;
 struct PendingExplain {
     request: RequestId,
     waiting: BTreeSet<MemberId>,
-    #[serde(with = "biplane_model::as_text")]
+    #[serde(with = "biplane_model::AsText")]
     seen: BTreeMap<MemberId, Arc<ObservedChecks>>,
     until: Moment,
 }

@@ -65,7 +65,7 @@ struct UnrunnableSummary {
 /// The other observers' reports of unrunnable checks.
 #[derive(Clone, Debug, Default, Serialize, Deserialize)]
 pub(crate) struct UnrunnableChecks {
-    #[serde(with = "biplane_model::as_text")]
+    #[serde(with = "biplane_model::AsText")]
     #[serde(rename = "told")]
     reported: BTreeMap<MemberId, (Moment, Arc<ObservedChecks>)>,
     #[serde(rename = "telling")]

@@ -7,7 +7,7 @@ use std::net::IpAddr;
 
 use biplane_model::{
     Endpoint, Epoch, Expiry, GatewayName, GroupName, Incarnation, MemberId, MemberName, NotifyName,
-    PlaneName, PrincipalName, ServiceName, SiteName, WatchedCertificate, pairs,
+    Pairs, PlaneName, PrincipalName, ServiceName, SiteName, WatchedCertificate,
 };
 use serde::{Deserialize, Serialize};
 
@@ -395,7 +395,7 @@ pub struct ControllerReport {
     /// The results for the addresses in DNS answers, by group.
     pub addresses: BTreeMap<GroupName, Vec<AddressChecked>>,
     /// The state of each way in.
-    #[serde(with = "pairs", skip_serializing_if = "BTreeMap::is_empty")]
+    #[serde(with = "Pairs", skip_serializing_if = "BTreeMap::is_empty")]
     pub ways_in: BTreeMap<WayIn, WayInState>,
     /// The addresses of the host names in endpoints, upstreams and CNAMEs.
     pub resolved: BTreeMap<String, Vec<IpAddr>>,

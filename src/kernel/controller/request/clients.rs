@@ -5,7 +5,7 @@
 use std::collections::BTreeMap;
 use std::ops::ControlFlow;
 
-use biplane_model::{Moment, pairs};
+use biplane_model::{Moment, Pairs};
 use serde::{Deserialize, Serialize};
 use sha2::{Digest as _, Sha256};
 
@@ -46,7 +46,7 @@ struct PendingClientRequest {
 pub(crate) struct Requests {
     counter: u64,
     pending: BTreeMap<RequestId, PendingClientRequest>,
-    #[serde(with = "pairs")]
+    #[serde(with = "Pairs")]
     by_key: BTreeMap<RequestKey, RequestId>,
 }
 

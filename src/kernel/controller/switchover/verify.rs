@@ -18,8 +18,8 @@ use std::time::Duration;
 
 use biplane_model::mutants::{self, Mutant};
 use biplane_model::{
-    Collect as _, Endpoint, GroupName, MemberId, Moment, ProbeTarget, Quorum, Reason, SwitchoverId,
-    Verification, VerificationResult, pairs, reasons,
+    Collect as _, Endpoint, GroupName, MemberId, Moment, Pairs, ProbeTarget, Quorum, Reason,
+    SwitchoverId, Verification, VerificationResult, reasons,
 };
 use serde::{Deserialize, Serialize};
 
@@ -72,10 +72,10 @@ struct RunningVerification {
     /// The last error of each public endpoint.
     shut: BTreeMap<String, String>,
     /// The earliest time for the next query of each vantage.
-    #[serde(with = "pairs")]
+    #[serde(with = "Pairs")]
     not_before: BTreeMap<Vantage, Moment>,
     /// The effect in flight for each vantage.
-    #[serde(with = "pairs")]
+    #[serde(with = "Pairs")]
     asked_by: BTreeMap<Vantage, EffectId>,
 }
 
