@@ -106,10 +106,8 @@ impl EventWatch {
     async fn connect(&mut self) -> Result<(Address, Stream), Lost> {
         let client = &self.client;
         let count = u32::try_from(client.count()).unwrap_or(u32::MAX).max(1);
-        let rounds = (self.failures / count).min(16);
-        if rounds > 0 && self.failures.is_multiple_of(count) {
-            let pause = client.times.backoff_min.saturating_mul(1 << (rounds - 1));
-            tokio::time::sleep(pause.min(client.times.backoff_max)).await;
+        if self.failures > 0 && self.failures.is_multiple_of(count) {
+            tokio::time::sleep(client.times.pause_after(self.failures / count)).await;
         }
         if self.untried.is_empty() {
             self.untried.extend(client.in_turn());

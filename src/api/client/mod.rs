@@ -32,6 +32,7 @@ use std::time::Duration;
 
 use arc_swap::ArcSwap;
 use axum::http::{Method, Request, Response, Uri, header};
+use backon::{BackoffBuilder as _, ExponentialBuilder};
 use biplane_model::{Address, EventId};
 use biplane_net::identity::{Current, Trust};
 use biplane_net::names::Names;
@@ -80,6 +81,15 @@ pub struct ClientTimes {
     pub backoff_min: Duration,
     /// The maximum of that pause.
     pub backoff_max: Duration,
+}
+
+impl ClientTimes {
+    /// Returns the pause of a watch after `rounds` rounds in which every controller has failed.
+    fn pause_after(&self, rounds: u32) -> Duration {
+        let pauses = ExponentialBuilder::new().with_min_delay(self.backoff_min);
+        let pauses = pauses.with_max_delay(self.backoff_max).with_max_times(16).build();
+        pauses.take(rounds as usize).last().unwrap_or(self.backoff_min)
+    }
 }
 
 impl Default for ClientTimes {

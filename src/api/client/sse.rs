@@ -1,4 +1,13 @@
-//! A parser for server-sent events (WHATWG HTML, section 9.2.6), with a size limit.
+//! Reads server-sent events with a size limit.
+
+use std::convert::Infallible;
+use std::sync::mpsc;
+use std::task::Poll;
+
+use bytes::Bytes;
+use futures_util::stream::{BoxStream, poll_fn};
+use futures_util::{FutureExt as _, StreamExt as _};
+use sse_stream::{Sse, SseByteStream};
 
 use super::super::limits::ANSWER_BYTES;
 
@@ -19,79 +28,45 @@ pub(super) enum SseError {
     NotText,
 }
 
-/// An incremental parser that accepts bytes in arbitrary chunks and yields whole events.
-#[derive(Debug, Default)]
+/// Accepts bytes in arbitrary chunks and yields whole events. The caller reads the chunks, because
+/// it must also see those that only keep the stream alive.
 pub(super) struct SseReader {
-    line: Vec<u8>,
-    after_cr: bool,
-    started: bool,
-    event: String,
-    data: Option<String>,
+    chunks: mpsc::Sender<Bytes>,
+    blocks: BoxStream<'static, Result<Sse, sse_stream::Error>>,
+    /// The size of the chunks since the last one that completed an event.
+    held: usize,
+}
+
+impl Default for SseReader {
+    fn default() -> Self {
+        let (chunks, taken) = mpsc::channel();
+        let taken = poll_fn(move |_| match taken.try_recv() {
+            Ok(chunk) => Poll::Ready(Some(Ok::<Bytes, Infallible>(chunk))),
+            Err(_) => Poll::Pending,
+        });
+        Self { chunks, blocks: SseByteStream::new(taken).boxed(), held: 0 }
+    }
 }
 
 impl SseReader {
-    /// Returns the buffered bytes of the incomplete event.
-    fn held(&self) -> usize {
-        self.line.len() + self.event.len() + self.data.as_ref().map_or(0, String::len)
-    }
-
     /// Parses the next chunk, and appends completed events to `out`.
-    pub(super) fn take(&mut self, bytes: &[u8], out: &mut Vec<SseEvent>) -> Result<(), SseError> {
-        let mut rest = bytes;
-        while !rest.is_empty() {
-            if std::mem::take(&mut self.after_cr) && rest[0] == b'\n' {
-                rest = &rest[1..];
-                continue;
-            }
-            let end = rest.iter().position(|b| matches!(b, b'\n' | b'\r'));
-            let piece = &rest[..end.unwrap_or(rest.len())];
-            if self.held() + piece.len() > ANSWER_BYTES {
-                return Err(SseError::TooLong);
-            }
-            self.line.extend_from_slice(piece);
-            let Some(end) = end else { return Ok(()) };
-            self.after_cr = rest[end] == b'\r';
-            rest = &rest[end + 1..];
-            let line = std::mem::take(&mut self.line);
-            self.take_line(&line, out)?;
+    pub(super) fn take(&mut self, chunk: Bytes, out: &mut Vec<SseEvent>) -> Result<(), SseError> {
+        self.held += chunk.len();
+        if self.held > ANSWER_BYTES {
+            return Err(SseError::TooLong);
+        }
+        // The comments of an idle stream complete no event, and must not add up to the limit.
+        if chunk.ends_with(b"\n\n") {
+            self.held = 0;
+        }
+        self.chunks.send(chunk).expect("`blocks` holds the receiver");
+        while let Some(Some(block)) = self.blocks.next().now_or_never() {
+            let Sse { event, data, .. } = block.map_err(|_| SseError::NotText)?;
+            self.held = 0;
+            let event = event.unwrap_or_else(|| "message".to_owned());
+            out.extend(data.map(|data| SseEvent { event, data }));
         }
         Ok(())
-    }
-
-    fn take_line(&mut self, line: &[u8], out: &mut Vec<SseEvent>) -> Result<(), SseError> {
-        let line = std::str::from_utf8(line).map_err(|_| SseError::NotText)?;
-        let line = if std::mem::replace(&mut self.started, true) {
-            line
-        } else {
-            line.strip_prefix('\u{feff}').unwrap_or(line)
-        };
-        if line.is_empty() {
-            self.end_event(out);
-            return Ok(());
-        }
-        let (field, value) = line.split_once(':').unwrap_or((line, ""));
-        let value = value.strip_prefix(' ').unwrap_or(value);
-        match field {
-            "event" => value.clone_into(&mut self.event),
-            "data" => match &mut self.data {
-                Some(data) => {
-                    data.push('\n');
-                    data.push_str(value);
-                }
-                None => self.data = Some(value.to_owned()),
-            },
-            // Ignore comments (an empty field name), `id`, `retry` and unknown fields.
-            _ => {}
-        }
-        Ok(())
-    }
-
-    fn end_event(&mut self, out: &mut Vec<SseEvent>) {
-        let event = std::mem::take(&mut self.event);
-        // Without data there is no event.
-        let Some(data) = self.data.take() else { return };
-        let event = if event.is_empty() { "message".to_owned() } else { event };
-        out.push(SseEvent { event, data });
     }
 }
 
@@ -105,7 +80,7 @@ mod tests {
         let mut reader = SseReader::default();
         let mut out = Vec::new();
         for piece in pieces {
-            reader.take(piece, &mut out).unwrap();
+            reader.take(Bytes::copy_from_slice(piece), &mut out).unwrap();
         }
         out
     }
@@ -127,12 +102,12 @@ mod tests {
     fn unterminated_event_is_rejected_at_limit() {
         let mut reader = SseReader::default();
         let mut out = Vec::new();
-        let piece = vec![b'x'; 1024 * 1024];
-        let result = (0..80).try_for_each(|_| reader.take(&piece, &mut out));
+        let piece = Bytes::from(vec![b'x'; 1024 * 1024]);
+        let result = (0..80).try_for_each(|_| reader.take(piece.clone(), &mut out));
         assert_eq!(result, Err(SseError::TooLong));
         let mut reader = SseReader::default();
-        let line = [b"data:".as_slice(), &piece, b"\n"].concat();
-        let result = (0..80).try_for_each(|_| reader.take(&line, &mut out));
+        let line = Bytes::from([b"data:".as_slice(), &piece[..], b"\n"].concat());
+        let result = (0..80).try_for_each(|_| reader.take(line.clone(), &mut out));
         assert_eq!(result, Err(SseError::TooLong));
     }
 
@@ -144,16 +119,16 @@ mod tests {
         }
         text.push('\n');
         let mut out = Vec::new();
-        SseReader::default().take(text.as_bytes(), &mut out).map(|()| out.len())
+        SseReader::default().take(text.into(), &mut out).map(|()| out.len())
     }
 
     #[test]
     fn event_size_limit_is_exact() {
         let quarter = ANSWER_BYTES / 4;
-        // The name, the earlier lines, and the last line with its field name are buffered together.
-        let last = ANSWER_BYTES - 2 * quarter - "data:".len();
+        let last = ANSWER_BYTES - 2 * quarter - "event:\ndata:\n\n".len();
         assert_eq!(parse_sized(2 * quarter, &[last]), Ok(1));
         assert_eq!(parse_sized(2 * quarter, &[last + 1]), Err(SseError::TooLong));
+        let last = last - "data:\n".len();
         assert_eq!(parse_sized(quarter, &[quarter, last]), Ok(1));
         assert_eq!(parse_sized(quarter, &[quarter, last + 1]), Err(SseError::TooLong));
     }
@@ -161,7 +136,8 @@ mod tests {
     #[test]
     fn invalid_utf8_is_rejected() {
         let mut out = Vec::new();
-        assert_eq!(SseReader::default().take(b"data: \xff\n", &mut out), Err(SseError::NotText));
+        let chunk = Bytes::from_static(b"data: \xff\n\n");
+        assert_eq!(SseReader::default().take(chunk, &mut out), Err(SseError::NotText));
     }
 
     proptest! {

@@ -70,7 +70,7 @@ impl Stream {
         let frame = frame.ok_or("it ended the watch")?.map_err(|error| error.to_string())?;
         let mut events = Vec::new();
         if let Ok(bytes) = frame.into_data() {
-            self.reader.take(&bytes, &mut events).map_err(|error| error.to_string())?;
+            self.reader.take(bytes, &mut events).map_err(|error| error.to_string())?;
         }
         Ok(events)
     }

@@ -100,10 +100,7 @@ impl Follower {
             if self.ask_for_stale().await.is_err() {
                 return;
             }
-            let rounds = (self.failures / count).min(16);
-            let times = self.client.times;
-            let pause = times.backoff_min.saturating_mul(1 << (rounds.saturating_sub(1)));
-            tokio::time::sleep(pause.min(times.backoff_max)).await;
+            tokio::time::sleep(self.client.times.pause_after(self.failures / count)).await;
         }
     }
 

@@ -4,6 +4,7 @@
 use std::time::Duration;
 
 use axum::http::{HeaderMap, HeaderValue, header};
+use cookie::{Cookie, SameSite};
 
 use crate::limits::{COOKIE_BYTES, LOGIN_FLOW_LASTS, LOGIN_LASTS};
 use crate::oidc::is_ticket;
@@ -16,13 +17,12 @@ const TICKET_NAMES: [&str; 3] = [NAME, "__Host-biplane-2", "__Host-biplane-3"];
 /// The cookie with the secret of a single sign-on login that is under way.
 const FLOW_NAME: &str = "__Host-biplane-login";
 
-fn value<'a>(headers: &'a HeaderMap, name: &str) -> Option<&'a str> {
-    // Other programs on this host may have set cookies that are not ASCII.
+fn value(headers: &HeaderMap, name: &str) -> Option<String> {
+    // Other programs on this host may have set cookies that are not UTF-8.
     let lines = headers.get_all(header::COOKIE).iter();
-    let mut cookies = lines.flat_map(|line| line.as_bytes().split(|byte| *byte == b';'));
-    let value =
-        cookies.find_map(|it| it.trim_ascii().strip_prefix(name.as_bytes())?.strip_prefix(b"="))?;
-    str::from_utf8(value).ok().filter(|value| !value.is_empty())
+    let cookies = lines.flat_map(|it| Cookie::split_parse(String::from_utf8_lossy(it.as_bytes())));
+    let found = cookies.flatten().find(|cookie| cookie.name() == name)?;
+    Some(found.value().to_owned()).filter(|value| !value.is_empty())
 }
 
 /// Returns the token or ticket in a request's cookies, if there is a readable one.
@@ -37,7 +37,7 @@ pub(crate) fn token(headers: &HeaderMap) -> Option<String> {
 /// Returns the `Set-Cookie` header for this token. The token is hex-encoded, because it may contain
 /// characters that cookies cannot.
 pub(super) fn set(token: &str) -> HeaderValue {
-    header_of(NAME, "Strict", &hex::encode(token), LOGIN_LASTS)
+    header_of(NAME, SameSite::Strict, &hex::encode(token), LOGIN_LASTS)
 }
 
 /// Returns the `Set-Cookie` headers for a valid ticket. They also remove the rest of a longer one.
@@ -46,33 +46,32 @@ pub(super) fn set_ticket(ticket: &str, lasts: Duration) -> [HeaderValue; 3] {
     TICKET_NAMES.map(|name| {
         let part;
         (part, rest) = rest.split_at(rest.len().min(COOKIE_BYTES));
-        header_of(name, "Strict", part, lasts)
+        header_of(name, SameSite::Strict, part, lasts)
     })
 }
 
 /// Returns the `Set-Cookie` header that ends the login. The other cookies of a ticket are useless
 /// without the first.
 pub(crate) fn clear() -> HeaderValue {
-    header_of(NAME, "Strict", "", Duration::ZERO)
+    header_of(NAME, SameSite::Strict, "", Duration::ZERO)
 }
 
 /// Returns the secret of the single sign-on login that this browser has begun.
 pub(crate) fn flow(headers: &HeaderMap) -> Option<String> {
-    value(headers, FLOW_NAME).map(str::to_owned)
+    value(headers, FLOW_NAME)
 }
 
 /// Returns the `Set-Cookie` header that stores or removes that secret. It is `Lax`, because the
 /// browser returns from the provider's site.
 pub(crate) fn set_flow(secret: Option<&str>) -> HeaderValue {
-    header_of(FLOW_NAME, "Lax", secret.unwrap_or_default(), LOGIN_FLOW_LASTS)
+    header_of(FLOW_NAME, SameSite::Lax, secret.unwrap_or_default(), LOGIN_FLOW_LASTS)
 }
 
 /// Builds a `Set-Cookie` header. An empty value removes the cookie.
-fn header_of(name: &str, same_site: &str, value: &str, lasts: Duration) -> HeaderValue {
-    let seconds = if value.is_empty() { 0 } else { lasts.as_secs() };
-    let text = format!(
-        "{name}={value}; Secure; HttpOnly; SameSite={same_site}; Path=/; Max-Age={seconds}"
-    );
+fn header_of(name: &str, same_site: SameSite, value: &str, lasts: Duration) -> HeaderValue {
+    let seconds = if value.is_empty() { 0 } else { lasts.as_secs().cast_signed() };
+    let cookie = Cookie::build((name, value)).secure(true).http_only(true).same_site(same_site);
+    let text = cookie.path("/").max_age(cookie::time::Duration::seconds(seconds)).to_string();
     let mut header = HeaderValue::from_str(&text).expect("hex and base64 fit a header");
     header.set_sensitive(true);
     header

@@ -20,7 +20,7 @@ async fn log_in(address: SocketAddr, body: &str) -> RawResponse {
 async fn cookie(address: SocketAddr, token: &str) -> String {
     let answer = log_in(address, &format!(r#"{{"token": "{token}"}}"#)).await;
     let (cookie, rest) = answer.header("set-cookie").unwrap().split_once(';').unwrap();
-    assert_eq!(rest, " Secure; HttpOnly; SameSite=Strict; Path=/; Max-Age=43200");
+    assert_eq!(rest, " HttpOnly; SameSite=Strict; Secure; Path=/; Max-Age=43200");
     format!("cookie: other=1; {cookie}")
 }
 

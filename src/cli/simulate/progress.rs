@@ -1,18 +1,10 @@
-//! Reports the progress of a search on standard error: as a bar on a terminal, and as occasional
-//! lines elsewhere.
+//! Shows the progress of a search on standard error, if that is a terminal.
 //!
 //! A search simulates one random run for each seed, and looks for violated guarantees.
 
-use std::io::{IsTerminal as _, Write as _};
-use std::sync::Mutex;
-use std::time::{Duration, Instant};
+use std::time::Duration;
 
-/// Minimum time between two progress updates of a search on a terminal.
-const FRAME: Duration = Duration::from_millis(100);
-/// Minimum time between two progress lines of a search in a file or pipe.
-const LINE: Duration = Duration::from_secs(15);
-/// Width of the progress bar of a search, in characters.
-const WIDTH: usize = 30;
+use indicatif::{ProgressBar, ProgressStyle};
 
 /// The planned length of a search.
 #[derive(Clone, Copy, Debug)]
@@ -31,102 +23,54 @@ pub(super) struct SearchCounts {
     pub(super) simulated_seconds: u64,
 }
 
-/// A rate-limited progress display.
+/// A progress bar.
 #[derive(Debug)]
 pub(super) struct Progress {
     goal: Goal,
-    began: Instant,
-    terminal: bool,
-    last: Mutex<Instant>,
+    bar: ProgressBar,
 }
 
 impl Progress {
-    /// Creates the display and starts its clock.
+    /// Creates the bar and starts its clock.
     pub(super) fn new(goal: Goal) -> Self {
-        let began = Instant::now();
-        let terminal = std::io::stderr().is_terminal();
-        Self { goal, began, terminal, last: Mutex::new(began) }
+        let length = match goal {
+            Goal::Seeds(all) => all,
+            Goal::Time(all) => all.as_secs(),
+        };
+        let style = ProgressStyle::with_template("[{bar:20}] {eta} left, {wide_msg}");
+        let style = style.expect("the template is valid").progress_chars("#-");
+        Self { goal, bar: ProgressBar::new(length).with_style(style) }
     }
 
     /// Returns the time since the start.
     pub(super) fn elapsed(&self) -> Duration {
-        self.began.elapsed()
+        self.bar.elapsed()
     }
 
-    /// Prints the progress, unless the last update was too recent.
+    /// Moves the bar.
     pub(super) fn show(&self, done: SearchCounts) {
-        self.show_text(|| line(self.goal, done, self.elapsed()));
+        let SearchCounts { seeds, violations, simulated_seconds } = done;
+        let seconds = self.elapsed().as_secs();
+        self.bar.set_position(if matches!(self.goal, Goal::Seeds(_)) { seeds } else { seconds });
+        let speed = simulated_seconds / seconds.max(1);
+        self.bar.set_message(format!(
+            "{seeds} seeds, {violations} violations, {speed} simulated seconds a second"
+        ));
     }
 
-    /// Like `tell`, with custom text.
+    /// Shows a text in the place of the bar.
     pub(super) fn show_text(&self, words: impl FnOnce() -> String) {
-        let Ok(mut last) = self.last.try_lock() else { return };
-        if last.elapsed() < if self.terminal { FRAME } else { LINE } {
-            return;
-        }
-        *last = Instant::now();
-        let text = words();
-        // A closed standard error does not affect the search.
-        let _ = if self.terminal {
-            write!(std::io::stderr(), "\r\x1b[K{text}")
-        } else {
-            writeln!(std::io::stderr(), "{text}")
-        };
+        self.bar.set_style(ProgressStyle::default_spinner());
+        self.bar.set_message(words());
     }
 
-    /// Erases the bar, so that other lines can be printed.
+    /// Hides the bar while `print` writes lines.
+    pub(super) fn suspend(&self, print: impl FnOnce()) {
+        self.bar.suspend(print);
+    }
+
+    /// Erases the bar for good.
     pub(super) fn clear(&self) {
-        if self.terminal {
-            let _ = write!(std::io::stderr(), "\r\x1b[K");
-        }
-    }
-}
-
-fn line(goal: Goal, done: SearchCounts, elapsed: Duration) -> String {
-    let seconds = elapsed.as_secs_f64().max(0.001);
-    let share = match goal {
-        Goal::Seeds(all) => done.seeds as f64 / all.max(1) as f64,
-        Goal::Time(all) => seconds / all.as_secs_f64().max(0.001),
-    }
-    .clamp(0.0, 1.0);
-    #[expect(clippy::cast_possible_truncation, clippy::cast_sign_loss, reason = "0 to WIDTH")]
-    let full = (share * WIDTH as f64) as usize;
-    let bar = "#".repeat(full) + &"-".repeat(WIDTH - full);
-    let of = match goal {
-        Goal::Seeds(all) => format!("{} of {all} seeds", done.seeds),
-        Goal::Time(all) => format!("{} seeds, {seconds:.0} of {} s", done.seeds, all.as_secs()),
-    };
-    let left = match goal {
-        Goal::Seeds(_) if share > 0.0 => format!(", {:.0} s left", seconds / share - seconds),
-        Goal::Seeds(_) | Goal::Time(_) => String::new(),
-    };
-    format!(
-        "[{bar}] {of}, {:.0} simulated seconds a second, {} violations{left}",
-        done.simulated_seconds as f64 / seconds,
-        done.violations
-    )
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn progress_bar_fills_and_shows_the_time_left() {
-        let done = SearchCounts { seeds: 50, violations: 1, simulated_seconds: 3_000 };
-        let text = line(Goal::Seeds(100), done, Duration::from_secs(2));
-        assert_eq!(
-            text,
-            format!(
-                "[{}{}] 50 of 100 seeds, 1500 simulated seconds a second, 1 violations, 2 s left",
-                "#".repeat(15),
-                "-".repeat(15)
-            )
-        );
-        let text = line(Goal::Time(Duration::from_secs(4)), done, Duration::from_secs(8));
-        assert!(text.starts_with(&format!("[{}] 50 seeds, 8 of 4 s", "#".repeat(WIDTH))), "{text}");
-        assert!(
-            line(Goal::Seeds(0), SearchCounts::default(), Duration::ZERO).contains("0 of 0 seeds")
-        );
+        self.bar.finish_and_clear();
     }
 }

@@ -135,11 +135,8 @@ pub(super) fn search(
     let outcomes = campaign::search(seeds, args.threads(), &options, go_on, |outcome| {
         if let Some(violation) = &outcome.violation {
             broken.fetch_add(1, Ordering::Relaxed);
-            progress.clear();
-            eprint_line(&format!(
-                "seed {}: {}: {}",
-                outcome.seed, violation.oracle, violation.what
-            ));
+            let line = format!("seed {}: {}: {}", outcome.seed, violation.oracle, violation.what);
+            progress.suspend(|| eprint_line(&line));
         }
         let simulated = simulated.fetch_add(outcome.simulated, Ordering::Relaxed);
         progress.show(SearchCounts {

@@ -4,6 +4,7 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
 
+use backon::{BackoffBuilder as _, ExponentialBackoff, ExponentialBuilder};
 use biplane_kernel::driver::Failure;
 use biplane_kernel::driver::limits::{BACKOFF_FIRST, BACKOFF_MAX};
 use biplane_model::span_words;
@@ -47,12 +48,20 @@ impl Change {
 pub(super) struct Backoff {
     /// When the first attempt was throttled.
     since: Option<Instant>,
-    pause: Duration,
+    pauses: ExponentialBackoff,
 }
 
 impl Default for Backoff {
     fn default() -> Self {
-        Self { since: None, pause: BACKOFF_FIRST }
+        // All drivers write at the same moment, and would collide again after equal pauses. The
+        // jitter adds up to the whole pause.
+        let pauses = ExponentialBuilder::new()
+            .with_min_delay(BACKOFF_FIRST / 2)
+            .with_max_delay(BACKOFF_MAX / 2)
+            .without_max_times()
+            .with_jitter()
+            .with_jitter_seed(getrandom::u64().unwrap_or_default());
+        Self { since: None, pauses: pauses.build() }
     }
 }
 
@@ -112,10 +121,7 @@ impl Api {
             return false;
         }
         self.budget.exhaust();
-        // All drivers write at the same moment, and would collide again after equal pauses.
-        let jitter = backoff.pause * (getrandom::u32().unwrap_or_default() % 100) / 100;
-        sleep((backoff.pause + jitter) / 2).await;
-        backoff.pause = (backoff.pause * 2).min(BACKOFF_MAX);
+        sleep(backoff.pauses.next().unwrap_or(BACKOFF_MAX)).await;
         true
     }
 

@@ -6,7 +6,7 @@ use std::sync::Arc;
 use tokio::io::AsyncReadExt;
 use tokio::time::timeout;
 
-use super::backoff::Backoff;
+use super::backoff::delays;
 use super::dial::{self, Connection, DialError};
 use super::frame::write_frame;
 use super::hello::Lane;
@@ -32,7 +32,8 @@ pub(super) async fn run(link: Arc<Link>, shared: Arc<TransportState>) {
 }
 
 async fn deliver_all(link: &Link, shared: &TransportState) {
-    let mut backoff = Backoff::new(shared.settings.me.0 << 32 ^ link.id.0 ^ 1 << 63);
+    let seed = shared.settings.me.0 << 32 ^ link.id.0 ^ 1 << 63;
+    let mut backoff = delays(seed);
     let mut connection = None;
     let mut reloads = shared.settings.tls.changes();
     loop {
@@ -62,9 +63,9 @@ async fn deliver_all(link: &Link, shared: &TransportState) {
             return;
         }
         if delivered {
-            backoff.reset();
+            backoff = delays(seed);
         } else if connection.is_none() {
-            tokio::time::sleep(backoff.next()).await;
+            tokio::time::sleep(backoff.next().expect("the delays never end")).await;
         }
     }
 }

@@ -14,7 +14,7 @@ use tokio::sync::Notify;
 use tokio::time::timeout;
 use tokio_util::sync::CancellationToken;
 
-use super::backoff::Backoff;
+use super::backoff::delays;
 use super::dial::{self, Connection, DialError};
 use super::frame::{FrameError, read_frame, write_batch};
 use super::hello::Lane;
@@ -225,7 +225,8 @@ impl Link {
     }
 
     async fn keep_connected(&self, shared: &TransportState) {
-        let mut backoff = Backoff::new(shared.settings.me.0 << 32 ^ self.id.0);
+        let seed = shared.settings.me.0 << 32 ^ self.id.0;
+        let mut backoff = delays(seed);
         loop {
             let renewal = Renewal::new(shared);
             match dial::connect(self, shared.lane, shared).await {
@@ -236,7 +237,7 @@ impl Link {
                     self.closed();
                     let steady = begun.elapsed() >= STABLE_CONNECTION;
                     if steady {
-                        backoff.reset();
+                        backoff = delays(seed);
                     }
                     self.log_loss(&why.to_string(), steady);
                 }
@@ -246,7 +247,9 @@ impl Link {
                 }
             }
             // Retry when the delay ends or the peer connects to us.
-            let _ = timeout(backoff.next(), self.peer_seen.notified()).await;
+            let _ =
+                timeout(backoff.next().expect("the delays never end"), self.peer_seen.notified())
+                    .await;
         }
     }
 

@@ -7,6 +7,7 @@ use std::sync::Arc;
 use std::time::Instant;
 
 use arc_swap::ArcSwap;
+use backon::{BackoffBuilder as _, ExponentialBuilder};
 use biplane_kernel::zone::Zone;
 use domain::base::iana::{Opcode, Rcode};
 use domain::base::{Message, MessageBuilder, Rtype};
@@ -111,7 +112,9 @@ impl Target<'_> {
     async fn follow(self, mut versions: watch::Receiver<Zones>) {
         let transfers = self.transfers;
         let mut confirmed = BTreeMap::<String, Receipt>::new();
-        let mut pause = NOTIFY_PAUSE;
+        let backoff = ExponentialBuilder::new().with_min_delay(NOTIFY_PAUSE);
+        let backoff = backoff.with_max_delay(NOTIFY_PAUSE_MAX).without_max_times();
+        let mut pauses = backoff.build();
         let mut failing = false;
         loop {
             let zones = Arc::clone(&versions.borrow_and_update());
@@ -142,8 +145,12 @@ impl Target<'_> {
                 Ok(()) => drop(transfers.notify_faults().remove(&key)),
             }
             failing = round.is_err();
-            let wait = if failing { pause } else { NOTIFY_INTERVAL };
-            pause = if failing { (pause * 2).min(NOTIFY_PAUSE_MAX) } else { NOTIFY_PAUSE };
+            let wait = if failing {
+                pauses.next().unwrap_or(NOTIFY_PAUSE_MAX)
+            } else {
+                pauses = backoff.build();
+                NOTIFY_INTERVAL
+            };
             match timeout(wait, versions.changed()).await {
                 Ok(Err(_)) => return,
                 // Notify again even without a change, to detect a wrong key or a closed port before
