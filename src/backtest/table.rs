@@ -42,6 +42,8 @@ pub(super) fn plain(text: &str) -> String {
 }
 
 /// Splits a line into cells. Trims quotes and white space, and drops trailing empty cells.
+///
+/// The crate `csv` cannot take a run of blanks as one separator, or a quoted cell after a blank.
 fn split(line: &str, separator: char) -> Vec<&str> {
     let mut quoted = false;
     let ends = |c: char| {

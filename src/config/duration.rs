@@ -1,4 +1,6 @@
 //! Parses durations such as `500ms`, `1.5s`, `1h30m` or `2 hours`.
+//!
+//! `jiff` refuses `1.5d` and `1H`, which configuration files may contain.
 
 use std::time::Duration;
 

@@ -1,4 +1,7 @@
 //! Errors (faults) in a configuration file, and their rendering with source excerpts.
+//!
+//! `annotate-snippets` cannot print the first line that the manual shows, `FILE:LINE:COLUMN:
+//! MESSAGE`.
 
 use std::fmt;
 use std::ops::Range;

@@ -1,4 +1,6 @@
 //! Replaces the controllers in the text of a cluster file, and leaves all other lines as they are.
+//!
+//! `toml_edit` would drop carriage returns, and the comments above the replaced tables.
 
 use std::collections::BTreeSet;
 use std::ops::Range;

@@ -1,5 +1,7 @@
 //! Macros that declare a fieldless enum together with the list of its variants and their names, so
 //! that neither can miss a variant.
+//!
+//! `strum` would need each stored name twice, once for itself and once for serde.
 
 /// Declares an enum with a constant `ALL` that lists its variants.
 #[macro_export]

@@ -1,5 +1,7 @@
 //! The URL of an HTTP service: a receiver, a driver's target, Prometheus, Patroni or the identity
 //! provider.
+//!
+//! `http` parses it. The crate `url` would rewrite paths and hosts, which must be sent as written.
 
 use http::Uri;
 

@@ -1,4 +1,6 @@
 //! Edits one controller in the text of a cluster file, preserving comments and layout.
+//!
+//! `toml_edit` would drop carriage returns, and so change every line of a file from Windows.
 
 use std::ops::Range;
 

@@ -1,4 +1,6 @@
 //! Tables of text that fit the width of a terminal.
+//!
+//! `comfy-table` cuts words in a narrow terminal, and has no layout but the grid.
 
 use unicode_width::UnicodeWidthStr as _;
 

@@ -101,6 +101,8 @@ fn must_stay_whole(text: &str) -> bool {
 
 /// Breaks `text` at spaces into lines of at most `columns`. All but the first begin with `indent`.
 /// A longer word gets a line of its own.
+///
+/// The word separators of `textwrap` do not know the width, which [`words`] needs.
 pub(super) fn wrap(text: &str, columns: usize, indent: &str) -> Vec<String> {
     let mut words = words(text, columns.saturating_sub(indent.len())).into_iter();
     let mut line = words.next().unwrap_or_default();

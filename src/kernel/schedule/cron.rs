@@ -1,4 +1,6 @@
 //! Cron expressions in the format of crontab(5): `MINUTE HOUR DAY MONTH WEEKDAY`.
+//!
+//! `cronexpr` refuses steps such as `*/90`, so a stored freeze window or drill would never come.
 
 use std::str::FromStr;
 

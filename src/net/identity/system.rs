@@ -1,4 +1,7 @@
 //! The certificate authorities that the operating system trusts.
+//!
+//! In `rustls-native-certs`, `SSL_CERT_FILE` replaces the bundle. The guide says that it adds to
+//! it.
 
 use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
