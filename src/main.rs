@@ -1,4 +1,4 @@
-//! The entry point of the `biplane` binary. All commands are implemented in [`biplane::cli`].
+//! The entry point of the `biplane` binary. All commands are implemented in [`biplane_cli`].
 
 use std::process::ExitCode;
 
@@ -9,5 +9,5 @@ use std::process::ExitCode;
 static ALLOCATOR: mimalloc::MiMalloc = mimalloc::MiMalloc;
 
 fn main() -> ExitCode {
-    biplane::cli::main(std::env::args_os())
+    biplane_cli::main(std::env::args_os())
 }

@@ -52,7 +52,6 @@ pub(super) async fn rejoin(
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[cfg_attr(feature = "schemas", derive(schemars::JsonSchema))]
 #[serde(deny_unknown_fields)]
-#[non_exhaustive]
 pub struct MaintenanceBody {
     /// True to begin or change the maintenance. False ends it, or calls off a restart or rebuild.
     pub on: bool,
@@ -72,7 +71,6 @@ pub struct MaintenanceBody {
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[cfg_attr(feature = "schemas", derive(schemars::JsonSchema))]
 #[serde(deny_unknown_fields)]
-#[non_exhaustive]
 pub struct StandbyBody {
     /// The reason for the order.
     #[serde(default)]

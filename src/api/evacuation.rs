@@ -28,26 +28,11 @@ const AT_ONCE: u32 = 10;
 /// Maximum number of warnings in the dry run of an evacuation.
 const WARNINGS: usize = 100;
 
-/// Body of `POST /v1/planes/{name}/evacuate`, with the default watch.
-#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
-#[serde(deny_unknown_fields)]
-pub struct EvacuateBody {
-    /// The number of groups that move at a time. Defaults to 10; at most 500.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub at_once: Option<u32>,
-    /// Report what would happen, and change nothing.
-    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
-    pub dry_run: bool,
-    /// The reason for the evacuation.
-    #[serde(default)]
-    pub reason: String,
-}
-
 /// Body of `POST /v1/planes/{name}/evacuate`.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
-#[cfg_attr(feature = "schemas", derive(schemars::JsonSchema), schemars(rename = "EvacuateBody"))]
+#[cfg_attr(feature = "schemas", derive(schemars::JsonSchema))]
 #[serde(deny_unknown_fields)]
-pub struct WatchedEvacuateBody {
+pub struct EvacuateBody {
     /// The number of groups that move at a time. Defaults to 10; at most 500.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[cfg_attr(feature = "schemas", schemars(range(min = 1, max = 500)))]
@@ -67,16 +52,6 @@ pub struct WatchedEvacuateBody {
 
 /// The result of a dry run, with advice from the dependency graph.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-#[cfg_attr(feature = "schemas", derive(schemars::JsonSchema), schemars(rename = "EvacuationPlan"))]
-pub struct AdvisedEvacuation {
-    #[serde(flatten)]
-    pub plan: EvacuationPlan,
-    #[serde(flatten)]
-    pub advice: MoveOrder,
-}
-
-/// The result of a dry run: the effect of an evacuation in the current state.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[cfg_attr(feature = "schemas", derive(schemars::JsonSchema))]
 pub struct EvacuationPlan {
     /// The plane that would be evacuated, and excluded as a target.
@@ -92,6 +67,8 @@ pub struct EvacuationPlan {
     /// are none.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub warnings: Vec<String>,
+    #[serde(flatten)]
+    pub advice: MoveOrder,
 }
 
 /// The response to an evacuation request that was logged.
@@ -134,8 +111,7 @@ pub(super) async fn begin(
     Named(name): Named,
     payload: Payload,
 ) -> Result<Response, Problem> {
-    let WatchedEvacuateBody { at_once, watch_ms, dry_run, reason: why } =
-        payload.json(BODY_BYTES).await?;
+    let EvacuateBody { at_once, watch_ms, dry_run, reason: why } = payload.json(BODY_BYTES).await?;
     let plane = plane_name(&state, &name)?;
     let at_once = at_once.unwrap_or(AT_ONCE);
     within("at_once", at_once.into(), 1, 500)?;
@@ -143,13 +119,7 @@ pub(super) async fn begin(
     let reason = reason(why)?;
     if dry_run {
         let view = confirmed(&state, principal.name.to_string(), Action::Read).await?;
-        let plan = plan(&view, plane)?;
-        let site = view.cluster.as_ref().and_then(|config| config.plane_site(&plan.plane));
-        let advice = site.map(|site| MoveOrder::new(&view.dependencies().edges, &plan.leave, site));
-        return rendered(
-            StatusCode::OK,
-            &AdvisedEvacuation { plan, advice: advice.unwrap_or_default() },
-        );
+        return rendered(StatusCode::OK, &plan(&view, plane)?);
     }
     let can_watch = local_view(&state).is_ok_and(|view| view.ledger.ruleset() >= STANDBY_SINCE);
     let action = match watch_ms.or_else(|| can_watch.then(|| whole_ms(EVACUATION_WATCH))) {
@@ -186,7 +156,16 @@ fn plan(view: &View, plane: PlaneName) -> Result<EvacuationPlan, Problem> {
         .chain(capacity)
         .take(WARNINGS)
         .collect();
-    Ok(EvacuationPlan { plane, leave, stay, obstacles, warnings })
+    let site = view.cluster.as_ref().and_then(|config| config.plane_site(&plane));
+    let advice = site.map(|site| MoveOrder::new(&view.dependencies().edges, &leave, site));
+    Ok(EvacuationPlan {
+        plane,
+        leave,
+        stay,
+        obstacles,
+        warnings,
+        advice: advice.unwrap_or_default(),
+    })
 }
 
 /// Builds the response to an evacuation request that was logged.

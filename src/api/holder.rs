@@ -50,22 +50,6 @@ pub struct RegisterBody {
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[cfg_attr(feature = "schemas", derive(schemars::JsonSchema))]
 #[serde(deny_unknown_fields)]
-pub struct StartedBody {
-    /// The holder that sends the request.
-    pub holder: Holder,
-    /// The groups whose service it runs, each with the plane and the epoch.
-    #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
-    pub acts: BTreeMap<GroupName, (PlaneName, Epoch)>,
-    /// The groups whose service it started and that are unhealthy.
-    #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
-    pub unwell: BTreeMap<GroupName, Unwell>,
-}
-
-/// Like [`StartedBody`], with the state of applications' processes.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-#[cfg_attr(feature = "schemas", derive(schemars::JsonSchema))]
-#[serde(deny_unknown_fields)]
-#[non_exhaustive]
 pub struct ProcessesBody {
     /// The holder that sends the request.
     pub holder: Holder,
@@ -75,7 +59,7 @@ pub struct ProcessesBody {
     /// The groups whose service it started and that are unhealthy.
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
     pub unwell: BTreeMap<GroupName, Unwell>,
-    /// The state of each group's processes. It needs ruleset 14.
+    /// The state of each group's processes.
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
     pub processes: BTreeMap<GroupName, ProcessReport>,
 }
@@ -86,41 +70,19 @@ impl ProcessesBody {
     }
 }
 
-/// Like [`DatabaseReportBody`], with the state of each store.
+/// Body of `PUT /v1/holders/{name}/database`.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[cfg_attr(feature = "schemas", derive(schemars::JsonSchema))]
 #[serde(deny_unknown_fields)]
-#[non_exhaustive]
 pub struct StoresReportBody {
     /// The agent that sends the request.
     pub holder: Holder,
     /// The group of the database.
     pub group: GroupName,
     pub report: Box<DatabaseReport>,
-    /// Each store of a group that has several, or has files. It needs ruleset 14.
+    /// Each store of a group that has several, or has files.
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
     pub stores: StoreReports,
-}
-
-impl StoresReportBody {
-    pub fn new(
-        DatabaseReportBody { holder, group, report }: DatabaseReportBody,
-        stores: StoreReports,
-    ) -> Self {
-        Self { holder, group, report, stores }
-    }
-}
-
-/// Body of `PUT /v1/holders/{name}/database`.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-#[cfg_attr(feature = "schemas", derive(schemars::JsonSchema))]
-#[serde(deny_unknown_fields)]
-pub struct DatabaseReportBody {
-    /// The agent that sends the request.
-    pub holder: Holder,
-    /// The group of the database.
-    pub group: GroupName,
-    pub report: Box<DatabaseReport>,
 }
 
 /// Body of `PUT /v1/holders/{name}/return`.

@@ -93,13 +93,10 @@ pub use config::{ConfigBody, ConfigOrigin, ConfigWish, ConfiguredBody, ReadConfi
 pub use console::{ConsoleFile, LoginLink, Whoami};
 pub use database::{MaintenanceBody, RejoinBody, StandbyBody};
 pub use drill::{DrillBegun, DrillBody};
-pub use evacuation::{
-    AdvisedEvacuation, EvacuateBody, EvacuationBegun, EvacuationPlan, WatchedEvacuateBody,
-};
+pub use evacuation::{EvacuateBody, EvacuationBegun, EvacuationPlan};
 pub use events::EventsBody;
 pub use holder::{
-    DatabaseReportBody, LeasesBody, ProcessesBody, RegisterBody, RenewBody, ReturnBody,
-    StartedBody, StoresReportBody,
+    LeasesBody, ProcessesBody, RegisterBody, RenewBody, ReturnBody, StoresReportBody,
 };
 pub use intervene::InterveneBody;
 pub use lifecycle::FinishBody;
@@ -121,7 +118,7 @@ pub use routes::ROUTES;
 pub use server::serve;
 pub use shift::{ShiftBegun, ShiftBody};
 pub use site_drill::SiteDrillBody;
-pub use token::{NewTeamToken, NewToken, TokenShown};
+pub use token::{NewToken, TokenShown};
 pub use watch::RouteChange;
 
 /// Checks a token against this node's configuration file at the given time. Returns its owner, or

@@ -37,30 +37,11 @@ pub struct TokenShown {
     pub revoked: Option<Attribution>,
 }
 
-/// Body of `POST /v1/tokens`, without teams. Only the hash is sent, not the token itself.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-#[serde(deny_unknown_fields)]
-pub struct NewToken {
-    /// The owner's name, which appears in every record made with the token.
-    pub name: PrincipalName,
-    /// The token's role.
-    pub role: AccessRole,
-    /// The groups that it may act on; all when empty.
-    #[serde(default, skip_serializing_if = "BTreeSet::is_empty")]
-    pub groups: BTreeSet<GroupName>,
-    /// The SHA-256 hash of the token, in hex.
-    pub hash: String,
-    /// The expiry time, in milliseconds since 1970.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub expires: Option<WallTime>,
-}
-
 /// Body of `POST /v1/tokens`. Only the hash is sent, not the token itself.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-#[cfg_attr(feature = "schemas", derive(schemars::JsonSchema), schemars(rename = "NewToken"))]
+#[cfg_attr(feature = "schemas", derive(schemars::JsonSchema))]
 #[serde(deny_unknown_fields)]
-#[non_exhaustive]
-pub struct NewTeamToken {
+pub struct NewToken {
     /// The owner's name, which appears in every record made with the token.
     pub name: PrincipalName,
     /// The token's role.
@@ -77,14 +58,6 @@ pub struct NewTeamToken {
     /// The expiry time, in milliseconds since 1970.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub expires: Option<WallTime>,
-}
-
-impl NewTeamToken {
-    /// Returns the request for `token`, which may also act on the groups of `teams`.
-    pub fn new(token: NewToken, teams: BTreeSet<TeamName>) -> Self {
-        let NewToken { name, role, groups, hash, expires } = token;
-        Self { name, role, groups, teams, hash, expires }
-    }
 }
 
 /// `GET /v1/tokens`.
@@ -115,8 +88,7 @@ pub(super) async fn create(
     principal: Caller,
     payload: Payload,
 ) -> Result<Response, Problem> {
-    let NewTeamToken { name, role, groups, teams, hash, expires } =
-        payload.json(BODY_BYTES).await?;
+    let NewToken { name, role, groups, teams, hash, expires } = payload.json(BODY_BYTES).await?;
     if hash.len() != 64 || !hash.bytes().all(|b| b.is_ascii_digit() || (b'a'..=b'f').contains(&b)) {
         return Err(Problem::new(
             ProblemKind::Unprocessable,

@@ -4,7 +4,7 @@ use std::path::{Path, PathBuf};
 
 use biplane_database::files::SetAside;
 use biplane_runtime::agent::FileStore;
-use biplane_runtime::config::parse_agent_file;
+use biplane_runtime::config::parse_agent;
 use serde::Serialize;
 
 use crate::client::reach;
@@ -77,7 +77,7 @@ pub(crate) fn run(command: &FilesCommand, context: &Context) -> Result<Exit, Fai
         FilesCommand::List(it) | FilesCommand::Restore(it) => (&it.file, it.set.as_ref()),
         FilesCommand::Discard { file, set } => (file, Some(set)),
     };
-    let file = parse_agent_file(path, &reach::read(path)?)?;
+    let file = parse_agent(path, &reach::read(path)?)?;
     let stores = FileStore::all(&file);
     if stores.is_empty() {
         let what = format!("{} has no store with engine = \"files\"", path.display());

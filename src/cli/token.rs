@@ -3,7 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use biplane_api::client::ApiError;
-use biplane_api::{NewTeamToken, NewToken, TokenShown, Whoami};
+use biplane_api::{NewToken, TokenShown, Whoami};
 use biplane_model::{AccessRole, GroupName, PersonId, PrincipalName, TeamName, WallTime};
 use biplane_net::identity::new_token;
 use biplane_runtime::clock::Clock;
@@ -64,8 +64,8 @@ pub(super) fn run(command: TokenCommand, context: &Context) -> Result<Exit, Fail
             let (token, hash) = new_token(Clock.entropy());
             let expires = days_after(cluster_time(&reach)?, days);
             let groups = groups.into_iter().collect();
-            let body = NewToken { name, role, groups, hash, expires: Some(expires) };
-            let body = NewTeamToken::new(body, teams.into_iter().collect());
+            let teams = teams.into_iter().collect();
+            let body = NewToken { name, role, groups, teams, hash, expires: Some(expires) };
             let sent = block_on(reach.client.post_json::<_, ()>("/v1/tokens", &body, None))?;
             sent.map_err(unsettled)?;
             if context.shared.json {

@@ -15,7 +15,6 @@ mod addresses;
 mod aws;
 mod budget;
 mod command;
-mod compat;
 mod disk;
 mod drive;
 mod external;

@@ -63,7 +63,7 @@ pub use http::{
 };
 pub use in_flight::{InFlight, LimitSettings, Priority};
 pub use running::Gateway;
-pub use settings::{Challenges, GatewayError, GatewaySettings, Listen, ListenerOptions};
+pub use settings::{Challenges, GatewayError, GatewaySettings, Listen};
 pub use shared::RoutesFrom;
 pub use sockets::Sockets;
 pub use stored::{StoredFault, StoredRoutes};

@@ -56,7 +56,7 @@ impl Listeners {
                     None => refused(listen, error),
                 })?,
             };
-            doors.push(OpenListener::new(listen, settings.read_files(listen)?, Arc::new(socket)));
+            doors.push(OpenListener::new(listen, ListenerFiles::read(listen)?, Arc::new(socket)));
         }
         Ok(Self(Mutex::new(doors)))
     }
@@ -65,8 +65,7 @@ impl Listeners {
     /// serves the connections in its accept queue.
     pub(super) fn change(&self, settings: &GatewaySettings) -> Result<(), GatewayError> {
         let wanted = &settings.listeners;
-        let files =
-            wanted.iter().map(|it| settings.read_files(it)).collect::<Result<Vec<_>, _>>()?;
+        let files = wanted.iter().map(ListenerFiles::read).collect::<Result<Vec<_>, _>>()?;
         let mut doors = self.0.lock().unwrap_or_else(PoisonError::into_inner);
         let mut kept: Vec<Option<usize>> = Vec::new();
         for (listen, files) in wanted.iter().zip(&files) {

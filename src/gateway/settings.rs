@@ -56,17 +56,6 @@ impl Listen {
     }
 }
 
-/// The settings of an `http` listener that are newer than [`HttpMode`], whose fields are released.
-#[derive(Clone, Debug, Default, PartialEq, Eq)]
-pub struct ListenerOptions {
-    /// Whether TLS clients are not offered HTTP/2.
-    pub http1_only: bool,
-    /// The files of the certificates that come by ACME, each with its key. They may not exist yet.
-    pub acme_files: Vec<PathBuf>,
-    /// The rules with `judge = false`, whose requests do not count as users.
-    pub unjudged: Vec<Rule>,
-}
-
 /// The ACME challenges that every `http` listener answers.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Challenges {
@@ -82,8 +71,6 @@ pub struct GatewaySettings {
     /// The incarnation of this process.
     pub incarnation: Incarnation,
     pub listeners: Vec<Listen>,
-    /// The options of each listener that has any, by its address.
-    pub options: BTreeMap<SocketAddr, ListenerOptions>,
     pub challenges: Option<Challenges>,
     /// The limits on requests in flight. No route is in two of them.
     pub limits: Vec<LimitSettings>,
@@ -106,7 +93,6 @@ impl GatewaySettings {
             name,
             incarnation,
             listeners: Vec::new(),
-            options: BTreeMap::new(),
             challenges: None,
             limits: Vec::new(),
             admin: Some(SocketAddr::from((Ipv4Addr::LOCALHOST, 7460))),
@@ -115,10 +101,6 @@ impl GatewaySettings {
             drain_timeout: limits::DRAIN,
             access_log: None,
         }
-    }
-
-    pub(crate) fn read_files(&self, listen: &Listen) -> Result<ListenerFiles, GatewayError> {
-        ListenerFiles::read(listen, &self.options.get(&listen.address).cloned().unwrap_or_default())
     }
 
     /// Logs the settings that do not fit a route. `gateway.toml` alone does not show this.

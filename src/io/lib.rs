@@ -9,8 +9,6 @@
 )]
 
 pub mod agent;
-#[doc(hidden)]
-pub mod compat;
 pub mod device;
 pub mod dns;
 pub mod notify;

@@ -27,6 +27,3 @@ pub mod switchover;
 pub mod ledger;
 
 pub mod controller;
-
-#[doc(hidden)]
-pub mod compat;

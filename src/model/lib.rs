@@ -9,7 +9,6 @@ mod base64;
 pub mod bits;
 mod certificate;
 mod collect;
-mod compat;
 mod database;
 mod decimal;
 pub mod enums;

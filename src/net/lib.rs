@@ -10,8 +10,6 @@
 
 pub mod accept;
 pub mod acme;
-#[doc(hidden)]
-pub mod compat;
 pub mod headers;
 pub mod identity;
 pub mod names;

@@ -33,13 +33,13 @@ use biplane_kernel::lease::{
 use biplane_model::{Concern, ConcernKind, Epoch, GroupName, HolderName, Moment};
 use biplane_net::identity::IdentityError;
 
-use crate::config::{AgentFile, AgentSettings};
+use crate::config::AgentSettings;
 use database::{Extent, LeaseRecords, PeerAsker};
-pub use database::{PreflightError, preflight, preflight_file};
+pub use database::{PreflightError, preflight};
 use disk::DiskWatch;
 use group::{Groups, PlannedStop};
 use guard::GuardKeeper;
-pub use guard::{GuardCommand, run_guard, run_guard_of};
+pub use guard::{GuardCommand, run_guard};
 use hooks::{HookOrder, HookRunner};
 use listen::listen;
 use reload::Addition;
@@ -100,51 +100,24 @@ pub enum AgentError {
 }
 
 /// Runs an agent until `stop` is cancelled. It then stops its services, and returns once none is
-/// running. `metrics` is the process's recorder, if it has one.
+/// running. Only a primary keeps running, under its guard, for the agent's next process.
+///
+/// On SIGHUP, the agent takes up the groups that were added to its file. `metrics` is the process's
+/// recorder, if it has one.
 pub fn run(
     settings: AgentSettings,
-    metrics: Option<Metrics>,
-    stop: CancellationToken,
-) -> crate::Process<'static, AgentError> {
-    Box::pin(run_until_stopped(settings.into(), None, None, metrics, stop))
-}
-
-/// Like [`run`], but an agent with a database starts its guard with `guard`. When `stop` is
-/// cancelled, a primary then keeps running for the agent's next process.
-pub fn run_guarded(
-    settings: AgentSettings,
-    guard: GuardCommand,
-    metrics: Option<Metrics>,
-    stop: CancellationToken,
-) -> crate::Process<'static, AgentError> {
-    Box::pin(run_until_stopped(settings.into(), Some(guard), None, metrics, stop))
-}
-
-/// Like [`run_guarded`], with all settings of the file. On SIGHUP, the agent takes up the groups that were added to it.
-pub fn run_file(
-    file: AgentFile,
     source: AgentSource,
     metrics: Option<Metrics>,
     stop: CancellationToken,
 ) -> crate::Process<'static, AgentError> {
-    let guard = (source.guard)(&source.path, &source.text);
-    Box::pin(run_until_stopped(file, Some(guard), Some(source), metrics, stop))
-}
-
-async fn run_until_stopped(
-    file: AgentFile,
-    guard: Option<GuardCommand>,
-    source: Option<AgentSource>,
-    metrics: Option<Metrics>,
-    stop: CancellationToken,
-) -> Result<(), AgentError> {
-    let running = RunningAgent::start(file.clone(), guard, metrics).await?;
-    let (sender, additions) = mpsc::channel(1);
-    if let Some(source) = source {
-        running.spawn(reload::watch(source, file, sender));
-    }
-    running.until(stop, additions).await;
-    Ok(())
+    Box::pin(async move {
+        let guard = (source.guard)(&source.path, &source.text);
+        let running = RunningAgent::start(settings.clone(), guard, metrics).await?;
+        let (sender, additions) = mpsc::channel(1);
+        running.spawn(reload::watch(source, settings, sender));
+        running.until(stop, additions).await;
+        Ok(())
+    })
 }
 
 /// The state of a started agent.
@@ -156,7 +129,7 @@ struct RunningAgent {
     earlier: Arc<PreviousRuns>,
     hooks: Arc<HookRunner>,
     /// The settings as the last reload has left them.
-    file: watch::Sender<Arc<AgentFile>>,
+    file: watch::Sender<Arc<AgentSettings>>,
     held: Held,
     responder: Arc<AgentResponder>,
     /// The last lease table.
@@ -183,19 +156,20 @@ struct RunningAgent {
 
 impl RunningAgent {
     async fn start(
-        file: AgentFile,
-        guard: Option<GuardCommand>,
+        settings: AgentSettings,
+        guard: GuardCommand,
         metrics: Option<Metrics>,
     ) -> Result<Self, AgentError> {
-        let settings = Arc::new(file.settings.clone());
+        let settings = Arc::new(settings);
         let kept = FenceStore::open(&settings.data_dir)?;
         let hooks = Arc::new(HookRunner::open(Arc::clone(&settings)).await?);
-        let groups = group::open(&file, &hooks, |_| true);
-        let keeper = match guard.filter(|_| !settings.databases.is_empty()) {
-            Some(command) => Some(GuardKeeper::start(command).await),
-            None => None,
+        let groups = group::open(&settings, &hooks, |_| true);
+        let keeper = if settings.databases.is_empty() {
+            None
+        } else {
+            Some(GuardKeeper::start(guard).await)
         };
-        let mut started = Self::start_with(file, kept, hooks, &groups, metrics).await;
+        let mut started = Self::start_with(kept, hooks, &groups, metrics).await;
         match (&mut started, keeper) {
             (Ok(agent), Some(keeper)) => agent.keep_guard(keeper),
             (Ok(_), None) => {}
@@ -212,7 +186,6 @@ impl RunningAgent {
     }
 
     async fn start_with(
-        file: AgentFile,
         mut kept: FenceStore,
         hooks: Arc<HookRunner>,
         groups: &Groups,
@@ -241,7 +214,9 @@ impl RunningAgent {
         }
         // Its first turn has only asked for the next.
         while machine.poll().is_some() {}
-        groups.keys().for_each(|group| add_to_machine(&mut machine, group, &file, &held, &kept));
+        groups
+            .keys()
+            .for_each(|group| add_to_machine(&mut machine, group, &settings, &held, &kept));
         machine.handle(now, AgentInput::TimePassed);
         for group in held.databases.keys() {
             let Some(right) = machine.right(group, now) else { continue };
@@ -279,7 +254,7 @@ impl RunningAgent {
         let after = kept.begin(run)?;
         let kept = Arc::new(Mutex::new(kept));
         let earlier = Arc::new(PreviousRuns::new(Arc::clone(&kept), after.clone()));
-        let file = watch::Sender::new(Arc::new(file));
+        let file = watch::Sender::new(Arc::clone(&settings));
         let followed = follow(follows.watch(), into.clone(), file.subscribe(), Arc::clone(&unheld));
         tasks.spawn(end.clone().run_until_cancelled_owned(followed));
         let addresses =
@@ -368,11 +343,11 @@ impl RunningAgent {
 
     /// Takes up the groups that a reload has added. The others keep their leases.
     async fn add_groups(&mut self, Addition { file, guard }: Addition) -> Result<(), AgentError> {
-        let settings = Arc::new(file.settings.clone());
+        let settings = Arc::new(file.clone());
         let added = group::open(&file, &self.hooks, |name| !self.held.groups.contains_key(name));
         let held = with_groups(self.held.clone(), &added, &settings)?;
         if self.settings.listen.is_none() {
-            let only_tcp = AgentSettings { socket: None, ..file.settings.clone() };
+            let only_tcp = AgentSettings { socket: None, ..file.clone() };
             listen(&only_tcp, Arc::clone(&self.responder), &self.tasks, &self.end).await?;
         }
         if held.databases.len() > self.held.databases.len() {
@@ -689,7 +664,7 @@ fn with_groups(
 fn add_to_machine(
     machine: &mut Agent,
     group: &GroupName,
-    file: &AgentFile,
+    file: &AgentSettings,
     held: &Held,
     kept: &FenceStore,
 ) {
@@ -700,7 +675,7 @@ fn add_to_machine(
         fenced,
         held.databases.get(group).map(|it| it.setup(key, fenced.is_some())),
     );
-    if let Some(rule) = file.settings.groups.get(group).and_then(|it| it.check_rule) {
+    if let Some(rule) = file.groups.get(group).and_then(|it| it.check_rule) {
         machine.add_check(group, rule);
     }
     if let Some(application) = file.applications.get(group) {
@@ -725,7 +700,7 @@ fn locked<T>(machine: &Mutex<T>) -> std::sync::MutexGuard<'_, T> {
 async fn follow(
     mut watch: Watch,
     into: mpsc::Sender<AgentInput>,
-    file: watch::Receiver<Arc<AgentFile>>,
+    file: watch::Receiver<Arc<AgentSettings>>,
     unheld: Arc<UnholdableGroups>,
 ) {
     let mut lost = false;
@@ -736,7 +711,7 @@ async fn follow(
                     tracing::info!("connected to a controller again");
                 }
                 let file = Arc::clone(&file.borrow());
-                unheld.judge(&Vec::from_iter(file.settings.groups.keys().cloned()), &table);
+                unheld.judge(&Vec::from_iter(file.groups.keys().cloned()), &table);
                 unheld.judge_databases(&file, &table);
                 let _ = into.send(AgentInput::Followed(table.leases)).await;
             }

@@ -9,8 +9,7 @@ use std::time::Duration;
 
 use biplane_api::client::{ApiClient, ApiError};
 use biplane_api::{
-    DatabaseReportBody, LeasesBody, ProcessesBody, RegisterBody, RenewBody, ReturnBody,
-    StartedBody, StoresReportBody,
+    LeasesBody, ProcessesBody, RegisterBody, RenewBody, ReturnBody, StoresReportBody,
 };
 use biplane_io::packet_filter::KernelGate;
 use biplane_kernel::lease::{
@@ -285,10 +284,7 @@ impl HolderClient {
                 )
             }
             AgentOutput::Report { group, report, stores } => {
-                let body = StoresReportBody::new(
-                    DatabaseReportBody { holder: self.holder.clone(), group, report },
-                    stores,
-                );
+                let body = StoresReportBody { holder: self.holder.clone(), group, report, stores };
                 let leases: LeasesBody = self.put("database", &body).await?;
                 // Reports overtake each other and cross with fences, so refusals are routine.
                 if let Some(why) = leases.refused.get(&body.group) {
@@ -351,7 +347,9 @@ impl HolderClient {
         let reported = acts.iter().map(|(group, (_, at))| (group.clone(), *at)).collect();
         let holder = self.holder.clone();
         let unwell = BTreeMap::new();
-        let leases = self.leases("started", &StartedBody { holder, acts, unwell }).await?;
+        let leases = self
+            .leases("started", &ProcessesBody { holder, acts, unwell, processes: BTreeMap::new() })
+            .await?;
         Ok(AgentInput::StartedTold { told: reported, unseated: leases.unseated })
     }
 
@@ -359,7 +357,9 @@ impl HolderClient {
         let holder = self.holder.clone();
         let acts = BTreeMap::new();
         let reported = unwell.clone();
-        let leases = self.leases("started", &StartedBody { holder, acts, unwell }).await?;
+        let leases = self
+            .leases("started", &ProcessesBody { holder, acts, unwell, processes: BTreeMap::new() })
+            .await?;
         Ok(AgentInput::UnwellTold { told: reported, unseated: leases.unseated })
     }
 

@@ -11,8 +11,6 @@
 pub mod agent;
 pub mod certificates;
 pub mod clock;
-#[doc(hidden)]
-pub mod compat;
 pub mod config;
 mod controller_addresses;
 mod descriptors;

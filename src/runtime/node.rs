@@ -181,18 +181,8 @@ pub struct Node {
 
 /// Runs a controller until `stop` is cancelled, then shuts it down gracefully. `text` is the source
 /// of the cluster file. See [`crate::shutdown`] for `stop`.
-pub fn run(
-    settings: &NodeSettings,
-    cluster: Arc<Cluster>,
-    text: Arc<str>,
-    metrics: Option<Metrics>,
-    stop: CancellationToken,
-) -> crate::Process<'_, NodeError> {
-    Box::pin(run_until_stopped(None, settings, cluster, text, metrics, stop))
-}
-
-/// Like [`run`], but also reloads the `[notify]` tables of `file`, from which `settings` were read.
-pub fn run_from_file<'a>(
+/// The `[notify]` tables of `file`, from which `settings` were read, are reloaded.
+pub fn run<'a>(
     file: &'a Path,
     settings: &'a NodeSettings,
     cluster: Arc<Cluster>,

@@ -16,7 +16,6 @@ pub mod client;
 pub mod clock;
 pub mod cluster;
 pub mod comparison;
-mod compat;
 pub mod counts;
 pub mod cuts;
 pub mod database;

@@ -14,7 +14,6 @@
 pub mod audit;
 mod backup_file;
 mod birth;
-mod compat;
 mod error;
 mod incarnation;
 pub mod journal;

@@ -8,7 +8,7 @@ use std::path::{Path, PathBuf};
 use std::process::Command;
 use std::time::Duration;
 
-use biplane::edge::api::client::{ApiClient, ClientTimes};
+use biplane_api::client::{ApiClient, ClientTimes};
 use biplane_harness::cluster::{NODES, PLANES, file_head};
 use biplane_harness::installation::Installation;
 use biplane_harness::ports::PortBlock;

@@ -12,14 +12,14 @@ use std::fmt::Write as _;
 use std::sync::Arc;
 use std::time::Duration;
 
-use biplane::config::parse_cluster;
-use biplane::kernel::consensus::Recovered;
-use biplane::kernel::controller::{
+use biplane_config::parse_cluster;
+use biplane_kernel::consensus::Recovered;
+use biplane_kernel::controller::{
     Boot, ComparisonResult, Controller, Input, Learned, Output, Raise, limits,
 };
-use biplane::kernel::domain::{MemberId, Moment, ProbeResult, ProbeTimings, WallTime};
-use biplane::kernel::insight::Window;
-use biplane::kernel::ledger::RULESET;
+use biplane_kernel::insight::Window;
+use biplane_kernel::ledger::RULESET;
+use biplane_model::{MemberId, Moment, ProbeResult, ProbeTimings, WallTime};
 use rustix::time::{ClockId, clock_gettime};
 
 const SERVICES: usize = 1_000;

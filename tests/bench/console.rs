@@ -5,10 +5,10 @@ use std::io::{Read as _, Write as _};
 use std::net::TcpStream;
 use std::time::{Duration, Instant};
 
-use biplane::edge::identity::api_client_tls;
 use biplane_harness::chromium::{self, Tab};
 use biplane_harness::cluster::PLANES;
 use biplane_harness::wait::until;
+use biplane_net::identity::api_client_tls;
 use rustls::pki_types::ServerName;
 use rustls::{ClientConnection, StreamOwned};
 use serde_json::{Value, json};

@@ -2,8 +2,8 @@
 //! agent dies after the first output of its state machine, then after its second, and so on, until
 //! the switchover finishes before the crash.
 
-use biplane::sim::counts::Class;
-use biplane::sim::scenario::{Scenario, Unmet};
+use biplane_sim::counts::Class;
+use biplane_sim::scenario::{Scenario, Unmet};
 
 /// An upper bound on the number of outputs in a switchover.
 const MOST: usize = 20_000;

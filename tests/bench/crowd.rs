@@ -8,8 +8,8 @@ use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::Duration;
 
 use axum::http::{Request, StatusCode};
-use biplane::edge::identity::api_client_tls;
 use biplane_harness::wait::block_on;
+use biplane_net::identity::api_client_tls;
 use bytes::Bytes;
 use http_body_util::{BodyExt as _, Empty};
 use hyper_util::rt::TokioIo;

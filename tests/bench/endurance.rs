@@ -10,12 +10,13 @@ use std::path::Path;
 use std::sync::Arc;
 use std::time::{Duration, Instant, SystemTime, UNIX_EPOCH};
 
-use biplane::config::{parse_cluster, parse_node};
-use biplane::edge::dns::ask_serial;
-use biplane::kernel::controller::ConfigRequest;
-use biplane::kernel::domain::{GroupName, MemberId};
+use biplane_config::parse_cluster;
 use biplane_harness::cluster::NODES;
 use biplane_harness::wait::{block_on, until};
+use biplane_io::dns::ask_serial;
+use biplane_kernel::controller::ConfigRequest;
+use biplane_model::{GroupName, MemberId};
+use biplane_runtime::config::parse_node;
 use life::{RACKS, Workload};
 use node::{AUDIT_MIB, JOURNAL_MIB, Node, Sizes};
 use trio::Trio;
@@ -44,7 +45,7 @@ const SLACK: u64 = 10;
 const SLACK_OF_PEAKS: u64 = 25;
 /// Minimum number of changes with which every bounded collection fills up in the first quarter. The
 /// largest holds the outcomes of requests, which are kept to answer retries.
-const ENOUGH: u64 = 4 * biplane::kernel::ledger::limits::OUTCOMES_KEPT as u64;
+const ENOUGH: u64 = 4 * biplane_kernel::ledger::limits::OUTCOMES_KEPT as u64;
 const RESTART_GOAL: Duration = Duration::from_secs(2);
 
 /// The measurements of one 48th of the run.
@@ -196,10 +197,10 @@ fn tell(trio: &Trio, life: &Workload) {
 /// Checks the sizes that have an explicit limit.
 fn bounds(samples: &[Sample]) {
     let most = samples.iter().fold(Sizes::default(), |most, sample| most.or(sample.sizes));
-    let entries = biplane::kernel::controller::limits::LOG_ENTRIES
-        + biplane::kernel::controller::limits::COMPACTED_ENTRIES
-        + usize::try_from(biplane::kernel::consensus::limits::TAIL).expect("small");
-    let audit = (AUDIT_MIB << 20) + biplane::edge::audit::limits::SEGMENT_BYTES;
+    let entries = biplane_kernel::controller::limits::LOG_ENTRIES
+        + biplane_kernel::controller::limits::COMPACTED_ENTRIES
+        + usize::try_from(biplane_kernel::consensus::limits::TAIL).expect("small");
+    let audit = (AUDIT_MIB << 20) + biplane_storage::audit::limits::SEGMENT_BYTES;
     for (what, size, bound) in [
         ("entries of the log", most.entries, entries as u64),
         ("bytes of the audit trail", most.audit, audit),

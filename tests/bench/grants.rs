@@ -6,13 +6,13 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::path::Path;
 use std::time::{Duration, Instant};
 
-use biplane::edge::api::client::{ApiClient, ClientTimes};
-use biplane::edge::api::{LeasesBody, RegisterBody, RenewBody};
-use biplane::edge::identity::api_client_tls;
-use biplane::kernel::domain::{Epoch, GroupName, HolderName, HostName, PlaneName};
-use biplane::kernel::lease::{Holder, Renewal, RenewalReply, Run};
+use biplane_api::client::{ApiClient, ClientTimes};
+use biplane_api::{LeasesBody, RegisterBody, RenewBody};
 use biplane_harness::cluster::{NODES, PLANES};
 use biplane_harness::wait::{block_on, until};
+use biplane_kernel::lease::{Holder, Renewal, RenewalReply, Run};
+use biplane_model::{Epoch, GroupName, HolderName, HostName, PlaneName};
+use biplane_net::identity::api_client_tls;
 
 use super::cluster::{Cluster, Size, WAIT_LIMIT};
 use super::figure;

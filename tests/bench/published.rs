@@ -7,8 +7,8 @@ use std::sync::{Arc, Mutex};
 use std::thread::JoinHandle;
 use std::time::{Duration, SystemTime};
 
-use biplane::edge::dns::ask_serial;
 use biplane_harness::wait::block_on;
+use biplane_io::dns::ask_serial;
 
 use super::cluster::ZONE;
 

@@ -8,9 +8,9 @@ use std::collections::BTreeMap;
 use std::net::IpAddr;
 use std::time::{Duration, Instant, SystemTime, UNIX_EPOCH};
 
-use biplane::edge::dns::ask_addresses;
 use biplane_harness::cluster::NODES;
 use biplane_harness::wait::{block_on, until};
+use biplane_io::dns::ask_addresses;
 use serde_json::Value;
 
 use super::cluster::{ALWAYS_MOVES, Cluster, Size, WAIT_LIMIT};

@@ -11,7 +11,7 @@ use std::path::{Path, PathBuf};
 use std::process::{Command, Output};
 use std::time::{Duration, Instant};
 
-use biplane::kernel::domain::legible::steers;
+use biplane_model::legible::steers;
 
 use crate::evidence::TestDir;
 

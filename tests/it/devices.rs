@@ -9,9 +9,9 @@ use std::path::{Path, PathBuf};
 use std::sync::{Arc, Mutex};
 use std::time::{Duration, Instant};
 
-use biplane::edge::device::Devices;
-use biplane::kernel::controller::FenceOrder;
-use biplane::kernel::domain::{DeviceName, Epoch, GroupName, HostName, PlaneName};
+use biplane_io::device::Devices;
+use biplane_kernel::controller::FenceOrder;
+use biplane_model::{DeviceName, Epoch, GroupName, HostName, PlaneName};
 
 use crate::evidence::TestDir;
 

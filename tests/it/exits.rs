@@ -3,7 +3,7 @@
 use std::path::Path;
 use std::process::{Command, Output, Stdio};
 
-use biplane::cli::exit::Exit;
+use biplane_cli::exit::Exit;
 
 use crate::evidence::TestDir;
 

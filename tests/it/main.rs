@@ -30,7 +30,6 @@ mod peers;
 mod picture;
 mod process;
 mod reference;
-mod released_paths;
 mod room;
 mod runner;
 mod simulate;

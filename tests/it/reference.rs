@@ -2,7 +2,7 @@
 
 use std::fmt::Write as _;
 
-use biplane::cli::command_line;
+use biplane_cli::command_line;
 use clap::Command;
 
 use crate::evidence::TestDir;

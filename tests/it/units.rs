@@ -6,8 +6,8 @@ use std::path::{Path, PathBuf};
 use std::process::Command;
 use std::time::Duration;
 
-use biplane::cli::command_line;
-use biplane::config::limits;
+use biplane_cli::command_line;
+use biplane_config::limits;
 
 use crate::evidence::TestDir;
 

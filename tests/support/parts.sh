@@ -8,7 +8,7 @@ biplane=$built/biplane
 # The OpenAPI test needs the schemas. They add less to this build than a second build for that test would cost.
 cargo_options=(--profile "$profile" --locked)
 ((level < ALL)) || cargo_options+=(--features biplane-api/schemas)
-# CI upgrades from this commit, and compares the library with it.
+# CI upgrades from this commit.
 last_release=9c50c772
 # Links to the test programs. They run without cargo, which would wait for its lock.
 export BIPLANE_PROGRAMS=$logs/programs
@@ -204,7 +204,6 @@ part build-benchmarks $CAMPAIGNS cargo build build build --workspace --bench ben
 part lints $LONG cargo '' lints
 part build-released $ALL cargo build tests/campaigns/upgrade/build-released $last_release
 part doctests $LONG cargo build cargo test "${cargo_options[@]}" --workspace --doc
-part public-api $ALL cargo build tests/support/public-api.py check "${cargo_options[@]}"
 part cache $ALL cargo "build-kernel ${crates[*]/#/build-unit-} lints" tests/support/dependencies.sh save
 part rustdoc $CAMPAIGNS cargo '' env RUSTDOCFLAGS='-D warnings' cargo doc --quiet --profile "$profile" --workspace --no-deps
 
@@ -217,7 +216,7 @@ part explore $ALL compute build explore
 part model $ALL compute build-campaigns model_check
 part mutants $ALL compute build-campaigns "$built/examples/mutants" 50 --only M1,M3,M8,M19,M24,M27,M35,M42
 
-processes structure $QUICK timed 'config::|exits::|reference::|released_paths::|runner::|tidy::|manual::(coverage|pages)::'
+processes structure $QUICK timed 'config::|exits::|reference::|runner::|tidy::|manual::(coverage|pages)::'
 for crate in "${crates[@]}"; do
     [[ $crate =~ ^(kernel|sim)$ ]] || part "unit-$crate" $QUICK timed "build-unit-$crate tools" crate_tests "$crate" "biplane_$crate" 2
 done

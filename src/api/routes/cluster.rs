@@ -29,7 +29,7 @@ use crate::read;
 use crate::receivers::{self, ReceiverTest};
 use crate::relayed::{self, NamesBody, NamesWanted};
 use crate::route::{Route, delete, get, post, put};
-use crate::token::{self, NewTeamToken, TokenShown};
+use crate::token::{self, NewToken, TokenShown};
 use crate::{audit, watch};
 
 const LOGGED: &str = "The request is in the log.";
@@ -265,7 +265,7 @@ pub(super) fn settings() -> Vec<Route> {
             .gives::<Tokens>(200, "By name."),
         post("/v1/tokens", ADMIN, token::create)
             .about("Create a token; only its hash is sent")
-            .takes::<NewTeamToken>()
+            .takes::<NewToken>()
             .done()
             .problems(&[404, 409, 504]),
         delete("/v1/tokens/{name}", ADMIN, token::revoke)

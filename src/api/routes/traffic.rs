@@ -20,7 +20,7 @@ use crate::command::{
 use crate::comparison;
 use crate::database::{self, MaintenanceBody, RejoinBody, StandbyBody};
 use crate::drill::{self, DrillBegun, DrillBody};
-use crate::evacuation::{self, AdvisedEvacuation, EvacuationBegun, WatchedEvacuateBody};
+use crate::evacuation::{self, EvacuateBody, EvacuationBegun, EvacuationPlan};
 use crate::holder::{
     self, LeasesBody, ProcessesBody, RegisterBody, RenewBody, ReturnBody, StoresReportBody,
 };
@@ -281,8 +281,8 @@ pub(super) fn drills() -> Vec<Route> {
         post("/v1/planes/{name}/evacuate", OPERATE, evacuation::begin)
             .dry_run_for(&[Viewer, Proposer])
             .about("Exclude a plane and switch all its groups to the other one, a limited number at a time")
-            .may_take::<WatchedEvacuateBody>()
-            .gives::<AdvisedEvacuation>(200, "A dry run: what would happen.")
+            .may_take::<EvacuateBody>()
+            .gives::<EvacuationPlan>(200, "A dry run: what would happen.")
             .gives::<EvacuationBegun>(202, "The evacuation has started; Location says where to follow it.")
             .problems(&[404, 409, 504]),
         get("/v1/evacuations", READ, evacuation::evacuations)

@@ -4,8 +4,8 @@ use std::path::PathBuf;
 
 use biplane_database::{Finding, Severity};
 use biplane_model::ServiceName;
-use biplane_runtime::agent::{PreflightError, preflight_file};
-use biplane_runtime::config::parse_agent_file;
+use biplane_runtime::agent::{PreflightError, preflight};
+use biplane_runtime::config::parse_agent;
 use serde::Serialize;
 
 use crate::client::reach;
@@ -66,9 +66,9 @@ impl Checked {
 }
 
 pub(super) fn run(CheckArgs { file }: &CheckArgs, context: &Context) -> Result<Exit, Failure> {
-    let settings = parse_agent_file(file, &reach::read(file)?)?;
+    let settings = parse_agent(file, &reach::read(file)?)?;
     let found = on_runtime(async {
-        preflight_file(&settings).await.map_err(|error| match error {
+        preflight(&settings).await.map_err(|error| match error {
             PreflightError::Api(error) => error.into(),
             other => Failure::failed(other.to_string(), ""),
         })

@@ -2,9 +2,7 @@
 
 use std::time::Duration;
 
-use biplane_api::{
-    AdvisedEvacuation, EvacuationBegun, EvacuationPlan, MoveOrder, WatchedEvacuateBody,
-};
+use biplane_api::{EvacuateBody, EvacuationBegun, EvacuationPlan, MoveOrder};
 use biplane_kernel::controller::{Overview, SwitchoverRecord};
 use biplane_kernel::ledger::Evacuation;
 use biplane_kernel::switchover::State;
@@ -75,12 +73,10 @@ async fn follow(reach: &Reach, args: EvacuateArgs, json: bool) -> Result<Exit, F
         return Ok(Exit::Done);
     };
     let path = format!("/v1/planes/{plane}/evacuate");
-    let body = WatchedEvacuateBody { at_once, watch_ms: in_ms(watch), dry_run, reason };
+    let body = EvacuateBody { at_once, watch_ms: in_ms(watch), dry_run, reason };
     if dry_run {
-        let advised =
-            reach.client.post_json::<_, AdvisedEvacuation>(&path, &body, None).await?.body;
-        let AdvisedEvacuation { plan, advice } = &advised;
-        output(json, &advised, || plan_words(plan) + &advice_words(advice))?;
+        let plan = reach.client.post_json::<_, EvacuationPlan>(&path, &body, None).await?.body;
+        output(json, &plan, || plan_words(&plan) + &advice_words(&plan.advice))?;
         let free = plan.stay.is_empty() && plan.obstacles.is_empty();
         return Ok(if free { Exit::Done } else { Exit::Failed });
     }
@@ -105,12 +101,8 @@ pub(super) async fn evacuate_now(
     reason: &str,
     json: bool,
 ) -> Result<(), Failure> {
-    let body = WatchedEvacuateBody {
-        at_once: None,
-        watch_ms: None,
-        dry_run: false,
-        reason: reason.to_owned(),
-    };
+    let body =
+        EvacuateBody { at_once: None, watch_ms: None, dry_run: false, reason: reason.to_owned() };
     let path = format!("/v1/planes/{plane}/evacuate");
     let sent = reach.client.post_json::<_, EvacuationBegun>(&path, &body, None).await;
     let id = sent.map_err(|error| Failure::unsettled(error, CHECK))?.body.evacuation;

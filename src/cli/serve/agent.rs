@@ -4,7 +4,7 @@ use std::path::{Path, PathBuf};
 
 use biplane_io::telemetry::Metrics;
 use biplane_runtime::agent;
-use biplane_runtime::config::parse_agent_file;
+use biplane_runtime::config::parse_agent;
 use biplane_runtime::shutdown::{outlive_hangups, stop_on_signals};
 
 use crate::Context;
@@ -41,10 +41,10 @@ pub(crate) fn run(args: AgentArgs, context: &Context) -> Result<Exit, Failure> {
 
 fn serve(file: &Path) -> Result<Exit, Failure> {
     let text = super::read_file(file)?;
-    let read = parse_agent_file(file, &text)
-        .map_err(|faults| super::refusal("agent", file, &text, faults))?;
-    start_log(&read.settings.log)?;
-    for warning in programs::of_agent(file, &text, &read.settings) {
+    let read =
+        parse_agent(file, &text).map_err(|faults| super::refusal("agent", file, &text, faults))?;
+    start_log(&read.log)?;
+    for warning in programs::of_agent(file, &text, &read) {
         tracing::warn!("{warning}");
     }
     let metrics = Metrics::install().map_err(|error| Failure::failed(error.to_string(), ""))?;
@@ -53,7 +53,7 @@ fn serve(file: &Path) -> Result<Exit, Failure> {
         outlive_hangups("reads its `ca` and `token` again, and takes up the groups that were added to agent.toml")
             .map_err(|error| Failure::failed(error.to_string(), ""))?;
         let source = agent::AgentSource { path: file.to_owned(), text, guard: guard::command };
-        agent::run_file(read, source, Some(metrics), stop)
+        agent::run(read, source, Some(metrics), stop)
             .await
             .map_err(|error| Failure::failed(error.to_string(), ""))
     })?;

@@ -4,7 +4,7 @@ use std::path::{Path, PathBuf};
 
 use biplane_gateway::Sockets;
 use biplane_io::telemetry::Metrics;
-use biplane_runtime::config::parse_gateway_file;
+use biplane_runtime::config::parse_gateway;
 use biplane_runtime::gateway::life::{self as gateway_life, GatewayStartOptions};
 use biplane_runtime::shutdown::stop_on_signals;
 use listenfd::ListenFd;
@@ -40,9 +40,9 @@ pub(crate) fn run(args: &GatewayArgs, context: &Context) -> Result<Exit, Failure
     super::use_small_pages();
     let file = args.file.as_deref().unwrap_or_else(|| Path::new("gateway.toml"));
     let text = super::read_file(file)?;
-    let parsed = parse_gateway_file(file, &text)
+    let parsed = parse_gateway(file, &text)
         .map_err(|faults| super::refusal("gateway", file, &text, faults))?;
-    start_log(&parsed.settings.log)?;
+    start_log(&parsed.log)?;
     let metrics = Metrics::install().map_err(|error| Failure::failed(error.to_string(), ""))?;
     let begin = GatewayStartOptions { file: file.to_owned(), takeover: args.takeover, given };
     on_runtime_of(scheduler(), async {

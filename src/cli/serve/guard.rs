@@ -5,8 +5,8 @@
 
 use std::path::Path;
 
-use biplane_runtime::agent::{GuardCommand, run_guard_of};
-use biplane_runtime::config::parse_agent_file;
+use biplane_runtime::agent::{GuardCommand, run_guard};
+use biplane_runtime::config::parse_agent;
 use biplane_runtime::shutdown::stop_on_signals;
 use tokio_util::sync::CancellationToken;
 
@@ -30,8 +30,8 @@ pub(super) fn run(file: &Path) -> Result<Exit, Failure> {
     let mut line = String::new();
     std::io::stdin().read_line(&mut line).map_err(|error| failed(error.to_string()))?;
     let text: String = serde_json::from_str(&line).map_err(|error| failed(error.to_string()))?;
-    let read = parse_agent_file(file, &text)?;
-    start_log(&read.settings.log)?;
+    let read = parse_agent(file, &text)?;
+    start_log(&read.log)?;
     let orphaned = CancellationToken::new();
     let on_exit = orphaned.clone().drop_guard();
     std::thread::spawn(move || {
@@ -42,7 +42,7 @@ pub(super) fn run(file: &Path) -> Result<Exit, Failure> {
     let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build();
     runtime.map_err(|error| failed(error.to_string()))?.block_on(async {
         let stop = stop_on_signals().map_err(|error| failed(error.to_string()))?;
-        run_guard_of(read, orphaned, stop).await;
+        run_guard(read, orphaned, stop).await;
         Ok(Exit::Done)
     })
 }

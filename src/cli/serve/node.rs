@@ -57,16 +57,11 @@ fn serve(file: &Path) -> Result<Exit, Failure> {
         outlive_hangups("reads its certificates, tokens, secrets and [notify] tables again")
             .map_err(|error| Failure::failed(error.to_string(), ""))?;
         tracing::info!(member = %settings.member, "starting");
-        node::run_from_file(file, &settings, cluster, text, Some(metrics), stop).await.map_err(
-            |error| {
-                let exit = if matches!(error, NodeError::Replaced) {
-                    Exit::Replaced
-                } else {
-                    Exit::Failed
-                };
-                Failure { exit, ..Failure::failed(error.to_string(), "") }
-            },
-        )
+        node::run(file, &settings, cluster, text, Some(metrics), stop).await.map_err(|error| {
+            let exit =
+                if matches!(error, NodeError::Replaced) { Exit::Replaced } else { Exit::Failed };
+            Failure { exit, ..Failure::failed(error.to_string(), "") }
+        })
     })?;
     Ok(Exit::Done)
 }

@@ -8,8 +8,7 @@ use biplane_config::{
     read_text,
 };
 use biplane_runtime::config::{
-    parse_agent_file, parse_client, parse_driver, parse_gateway, parse_gateway_file, parse_node,
-    parse_observer,
+    parse_agent, parse_client, parse_driver, parse_gateway, parse_node, parse_observer,
 };
 use serde::Serialize;
 
@@ -105,7 +104,7 @@ pub(crate) fn tls_fault_of(file: &Path) -> Option<String> {
         "controller" => tls_files::of_node(&parse_node(file, &text).ok()?),
         "observer" => tls_files::of_observer(&parse_observer(file, &text).ok()?),
         "gateway" => tls_files::of_ca(&parse_gateway(file, &text).ok()?.ca),
-        "agent" => tls_files::of_ca(&parse_agent_file(file, &text).ok()?.settings.ca),
+        "agent" => tls_files::of_ca(&parse_agent(file, &text).ok()?.ca),
         "driver" => tls_files::of_ca(&parse_driver(file, &text).ok()?.ca),
         _ => None,
     };
@@ -328,8 +327,8 @@ fn of_file(file: &Path, text: &str) -> Result<Findings, Faults> {
             found
         }),
         "observer" => parse_observer(file, text).map(|it| start_check::of_observer(source, &it)),
-        "gateway" => parse_gateway_file(file, text).map(|it| start_check::of_gateway(source, &it)),
-        "agent" => parse_agent_file(file, text).map(|it| it.settings).map(|agent| {
+        "gateway" => parse_gateway(file, text).map(|it| start_check::of_gateway(source, &it)),
+        "agent" => parse_agent(file, text).map(|agent| {
             start_check::of_agent(source, &agent).and(programs::of_agent(file, text, &agent))
         }),
         "driver" => parse_driver(file, text)

@@ -14,7 +14,7 @@ use biplane_config::cluster::domain_name;
 use biplane_net::acme::AccountKey;
 use biplane_net::identity::new_token;
 use biplane_runtime::clock::Clock;
-use biplane_runtime::config::parse_agent_file;
+use biplane_runtime::config::parse_agent;
 
 use super::init::{InitError, InitOptions, InitReport, NewMember, Writer};
 use super::init::{controller_tables, init_with_tokens};
@@ -125,7 +125,7 @@ impl PublicSite {
         }
         let site = Self { address, hosts, options };
         // The agent's own parser judges the units and the paths, before any file is written.
-        let checked = parse_agent_file(Path::new("agent.toml"), &site.agent_file(&site.hosts[0]));
+        let checked = parse_agent(Path::new("agent.toml"), &site.agent_file(&site.hosts[0]));
         checked.map_err(|faults| {
             format!("the options would give an agent.toml that cannot be used:\n{faults}")
         })?;

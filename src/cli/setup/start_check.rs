@@ -9,7 +9,7 @@ use std::path::Path;
 use std::sync::Arc;
 
 use biplane_config::{ClusterText, Faults};
-use biplane_gateway::{AccessLogTarget, Listen, ListenerFiles, ListenerOptions};
+use biplane_gateway::{AccessLogTarget, Listen, ListenerFiles};
 use biplane_io::agent::{FenceStore, RunningHooks};
 use biplane_kernel::ledger::Cluster;
 use biplane_model::{Expiry, MemberName};
@@ -19,7 +19,7 @@ use biplane_net::identity::{
 };
 use biplane_runtime::clock::Clock;
 use biplane_runtime::config::{
-    AgentSettings, ClientSettings, Credential, DriverSettings, GatewayFile, NodeSettings,
+    AgentSettings, ClientSettings, Credential, DriverSettings, GatewaySettings, NodeSettings,
     ObserverSettings,
 };
 use biplane_runtime::gateway::{acme_challenges, watched_certificates};
@@ -74,11 +74,11 @@ impl Findings {
 }
 
 /// Returns why a gateway with `acme` would not start, or would get no certificate.
-fn against_acme(file: &GatewayFile) -> Option<String> {
+fn against_acme(file: &GatewaySettings) -> Option<String> {
     let answers = |listen: &Listen| listen.http.is_some() && listen.address.port() == 80;
     match acme_challenges(file) {
         Err(error) => Some(error.to_string()),
-        Ok(Some(_)) if !file.settings.listen.iter().any(answers) => Some(
+        Ok(Some(_)) if !file.listen.iter().any(answers) => Some(
             "`acme` gets no certificate unless port 80 leads to this gateway: add a listener for it with mode = \"http\"".to_owned(),
         ),
         Ok(_) => None,
@@ -333,11 +333,8 @@ fn of_token_user(source: &Source<'_>, ca: &Path, token: &Path) -> Findings {
 }
 
 /// Returns warnings about the credentials of a gateway, and the certificates of its listeners.
-pub(crate) fn of_gateway(source: &Source<'_>, file: &GatewayFile) -> Findings {
-    let settings = &file.settings;
-    let unusable = |listen: &Listen| {
-        Some(ListenerFiles::read(listen, &ListenerOptions::default()).err()?.to_string())
-    };
+pub(crate) fn of_gateway(source: &Source<'_>, settings: &GatewaySettings) -> Findings {
+    let unusable = |listen: &Listen| Some(ListenerFiles::read(listen).err()?.to_string());
     let of_log = settings.access_log.as_ref().map(AccessLogTarget::check).and_then(Result::err);
     let watched = watched_certificates(&settings.listen);
     let endings = watched.iter().filter_map(|it| ending(&it.file, &it.expiry));
@@ -346,7 +343,7 @@ pub(crate) fn of_gateway(source: &Source<'_>, file: &GatewayFile) -> Findings {
         .iter()
         .filter_map(unusable)
         .chain(endings)
-        .chain(against_acme(file))
+        .chain(against_acme(settings))
         .chain(of_log.map(|it| it.to_string()));
     let of_listeners = of_listeners.chain(ignored::of_listeners(&settings.listen));
     let found = of_token_user(source, &settings.ca, &settings.token)

@@ -5,17 +5,15 @@ use std::path::Path;
 
 use hyper::StatusCode;
 
-use super::rules::Rule;
 use super::tls::Tls;
+use crate::limits;
 use crate::settings::{GatewayError, Listen};
-use crate::{ListenerOptions, limits};
 
-/// The content of a listener's files, and the options that take effect with them.
+/// The content of a listener's files.
 #[derive(Clone, Debug, Default, PartialEq)]
 pub struct ListenerFiles {
     pub(crate) tls: Tls,
     pub(super) error_page: Option<ErrorPage>,
-    pub(super) unjudged: Vec<Rule>,
 }
 
 impl ListenerFiles {
@@ -23,10 +21,10 @@ impl ListenerFiles {
     ///
     /// # Errors
     /// Fails if a file or directory cannot be used.
-    pub fn read(listen: &Listen, options: &ListenerOptions) -> Result<Self, GatewayError> {
+    pub fn read(listen: &Listen) -> Result<Self, GatewayError> {
         let Some(mode) = &listen.http else { return Ok(Self::default()) };
-        let tls = Tls::read(mode, options)
-            .map_err(|why| GatewayError::Tls { address: listen.address, why })?;
+        let tls =
+            Tls::read(mode).map_err(|why| GatewayError::Tls { address: listen.address, why })?;
         let unusable =
             |key, path: &Path, source| GatewayError::File { key, path: path.into(), source };
         if let Some(dir) = &mode.acme_webroot {
@@ -35,7 +33,7 @@ impl ListenerFiles {
         let read_page =
             |path| ErrorPage::read(path).map_err(|error| unusable("error_page", path, error));
         let error_page = mode.error_page.as_deref().map(read_page).transpose()?;
-        Ok(Self { tls, error_page, unjudged: options.unjudged.clone() })
+        Ok(Self { tls, error_page })
     }
 }
 

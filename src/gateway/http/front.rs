@@ -77,7 +77,7 @@ impl HttpFrontend {
     pub(crate) fn start(
         shared: &GatewayState,
         listen: &Listen,
-        ListenerFiles { tls, error_page, unjudged }: &ListenerFiles,
+        ListenerFiles { tls, error_page }: &ListenerFiles,
         over: CancellationToken,
     ) -> Option<Arc<Self>> {
         let mode = listen.http.as_ref()?;
@@ -103,7 +103,7 @@ impl HttpFrontend {
                 headers: mode.headers.then(&own.headers),
                 has_own_timeout: own.response_timeout.is_some(),
                 priority: own.priority.unwrap_or(listen.priority),
-                is_judged: rule.is_none_or(|rule| !unjudged.contains(rule)),
+                is_judged: !own.unjudged,
                 throttles: Mutex::default(),
             })
         };

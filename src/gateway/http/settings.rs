@@ -22,6 +22,10 @@ pub struct HttpMode {
     pub rules: Vec<Rule>,
     /// The server certificates. If there are any, clients must use TLS.
     pub certificates: Vec<CompanyFiles>,
+    /// The files of the certificates that come by ACME, each with its key. They may not exist yet.
+    pub acme_files: Vec<PathBuf>,
+    /// Whether TLS clients are not offered HTTP/2.
+    pub http1_only: bool,
     /// A client's connection is closed after this long without a request.
     pub idle_timeout: Duration,
     /// Upstream settings for the routes that do not use the defaults.
@@ -45,6 +49,8 @@ impl HttpMode {
         Self {
             rules: Vec::new(),
             certificates: Vec::new(),
+            acme_files: Vec::new(),
+            http1_only: false,
             idle_timeout,
             upstreams: BTreeMap::new(),
             trusted_proxies: Vec::new(),
@@ -205,6 +211,8 @@ pub struct RuleSettings {
     pub headers: HeaderChanges,
     /// `None` keeps the listener's.
     pub priority: Option<Priority>,
+    /// Whether the rule has `judge = false`, so that its requests do not count as users.
+    pub unjudged: bool,
 }
 
 impl RuleSettings {

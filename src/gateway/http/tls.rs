@@ -14,7 +14,7 @@ use rustls::pki_types::UnixTime;
 use sha2::{Digest as _, Sha256};
 
 use super::settings::HttpMode;
-use crate::{ListenerOptions, limits};
+use crate::limits;
 
 /// The TLS client configurations for a route's planes.
 #[derive(Clone, Debug)]
@@ -65,14 +65,15 @@ impl Tls {
     ///
     /// # Errors
     /// Fails if a file cannot be used.
-    pub fn read(mode: &HttpMode, options: &ListenerOptions) -> Result<Self, TlsError> {
-        let mut digest = Sha256::new_with_prefix(format!("{options:?}"));
-        for path in mode.files().chain(options.acme_files.iter().map(PathBuf::as_path)) {
+    pub fn read(mode: &HttpMode) -> Result<Self, TlsError> {
+        let mut digest =
+            Sha256::new_with_prefix(format!("{:?} {}", mode.acme_files, mode.http1_only));
+        for path in mode.files().chain(mode.acme_files.iter().map(PathBuf::as_path)) {
             // A file that cannot be read is reported below.
             let file = std::fs::File::open(path).map(|file| file.take(limits::TLS_FILE_BYTES));
             let _ = file.and_then(|mut file| std::io::copy(&mut file, &mut digest));
         }
-        let by_acme = options
+        let by_acme = mode
             .acme_files
             .iter()
             .map(|it| CompanyFiles { certificate: it.clone(), key: it.clone() });
@@ -81,7 +82,7 @@ impl Tls {
         let issued = by_acme.filter(|it| read_sites(std::slice::from_ref(it)).is_ok());
         let present: Vec<_> = issued.chain(mode.certificates.clone()).collect();
         let mut clients = (!listed.is_empty()).then(|| read_sites(&present)).transpose()?;
-        if let Some(clients) = clients.as_mut().filter(|_| options.http1_only) {
+        if let Some(clients) = clients.as_mut().filter(|_| mode.http1_only) {
             clients.server.alpn_protocols.retain(|it| it != b"h2");
         }
         let mut planes = BTreeMap::new();

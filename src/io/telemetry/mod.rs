@@ -1,7 +1,6 @@
 //! Telemetry of a process: structured logs on standard error, and metrics.
 //!
-//! - [`init_logging`] installs the logger once; [`raft_logger`] forwards the `raft` crate's log to
-//!   it.
+//! - [`init_logging`] installs the logger once.
 //! - [`Metrics`] holds the recorder; [`names`] is the table of all metrics.
 //! - `StatusGauges` sets the gauges of the cluster's state.
 //! - [`record_event`] logs and counts a kernel event.
@@ -12,7 +11,6 @@ mod log_targets;
 mod logging;
 mod metrics;
 pub mod names;
-mod raft_log;
 mod status;
 #[cfg(test)]
 mod tests;
@@ -22,5 +20,4 @@ pub use event::record_event;
 pub use logging::{LogFormat, LoggingError, init_logging};
 pub use metrics::{Metrics, MetricsError, UPKEEP_INTERVAL};
 pub use names::{METRICS, MetricKind, MetricName, begin_counters, describe_all, metrics_markdown};
-pub use raft_log::raft_logger;
-pub use status::{LABELLED_GROUPS, StatusGauges, record_alarms, record_status};
+pub use status::{LABELLED_GROUPS, StatusGauges, record_alarms};

@@ -67,12 +67,6 @@ impl StatusGauges {
     }
 }
 
-/// Sets the gauges of the cluster's status. Unlike `StatusGauges`, it leaves the gauges of removed
-/// groups, services and controllers at their last value.
-pub fn record_status(status: &Status) {
-    record_with(status, &FurtherGroups::default());
-}
-
 fn record_with(status: &Status, further: &FurtherGroups) -> Written {
     let leads = status.leader.as_ref() == Some(&status.node);
     metrics::gauge!(LEADER).set(flag(leads));

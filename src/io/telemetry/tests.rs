@@ -132,6 +132,10 @@ fn status(groups: usize) -> Status {
     }
 }
 
+fn record_status(status: &Status) {
+    StatusGauges::default().record(status, &FurtherGroups::default());
+}
+
 #[test]
 fn status_is_exported_as_gauges() {
     let (recorder, metrics) = local();

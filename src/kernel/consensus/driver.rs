@@ -84,16 +84,6 @@ impl Consensus {
         recovered: &Recovered,
     ) -> Result<Self, ConsensusError> {
         let silent = slog::Logger::root(slog::Discard, slog::o!());
-        Self::start_logged(settings, recovered, &silent)
-    }
-
-    /// Like `start`, with a logger for the `raft` crate. Its lines contain random timeouts that are
-    /// never used, so a replay does not reproduce them.
-    pub fn start_logged(
-        settings: ConsensusSettings,
-        recovered: &Recovered,
-        logger: &slog::Logger,
-    ) -> Result<Self, ConsensusError> {
         let applied = recovered.floor().0;
         let from_zero = mutants::active(Mutant::M8AppliedFromZero);
         let config = settings.raft_config(if from_zero { 0 } else { applied })?;
@@ -103,7 +93,7 @@ impl Consensus {
             let why = format!("controller {} is not a voter", settings.id);
             return Err(ConsensusError::Settings(why));
         }
-        let raw = RawNode::new(&config, log, logger)
+        let raw = RawNode::new(&config, log, &silent)
             .map_err(|error| ConsensusError::Settings(error.to_string()))?;
         let role = (raw.raft.term, 0, false);
         Ok(Self {

@@ -31,13 +31,12 @@ pub use chain::{chain_ends, renewal_time, watch_bundle, watch_listener};
 pub use company::{CompanyError, CompanyFiles, CompanyTls};
 pub use current::{Changes, Current};
 pub use own::{CertificateError, OwnCertificate, OwnTls};
-pub use pem::certificate_ends;
 pub use pem::certificates;
 pub(crate) use pem::key;
 pub use public::{Issuer, judge_as_client};
 pub use served::{ServedChain, ValidityError};
 pub use signed::{SignatureError, Signed};
-pub use sites::{SiteCertificates, SiteError, read_sites, site_ends, sites_tls, unused_sites};
+pub use sites::{SiteCertificates, SiteError, read_sites, sites_tls, unused_sites};
 pub use system::SYSTEM_ROOTS;
 pub use system::check_ssl_cert_file;
 pub use tls::{

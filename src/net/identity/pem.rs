@@ -61,10 +61,3 @@ pub(crate) fn key(path: &Path) -> Result<PrivateKeyDer<'static>, IdentityError> 
     PrivateKeyDer::from_pem_slice(without_marks(&read(path)?).as_bytes())
         .map_err(|error| unreadable(path, "key", &error))
 }
-
-/// Returns a certificate's expiry, if it can be parsed.
-pub fn certificate_ends(certificate: &CertificateDer<'_>) -> Option<WallTime> {
-    let (_, leaf) = x509_parser::parse_x509_certificate(certificate).ok()?;
-    let seconds = u64::try_from(leaf.validity().not_after.timestamp()).ok()?;
-    Some(WallTime(seconds.saturating_mul(1000)))
-}

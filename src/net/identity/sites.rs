@@ -12,7 +12,6 @@ use rustls::sign::CertifiedKey;
 use rustls::{ServerConfig, SupportedCipherSuite};
 use webpki::EndEntityCert;
 
-use super::chain::chain_ends;
 use super::company::CompanyFiles;
 use super::pem::{certificates, key};
 use super::tls::provider;
@@ -155,12 +154,6 @@ pub fn read_sites(sites: &[CompanyFiles]) -> Result<SiteCertificates, SiteError>
     server.ticketer = rustls::crypto::ring::Ticketer::new()?;
     server.alpn_protocols = vec![b"h2".to_vec(), b"http/1.1".to_vec()];
     Ok(SiteCertificates { server, chains, by_name })
-}
-
-/// Returns when the certificate in these files or one of its intermediates expires, if they can be
-/// read.
-pub fn site_ends(files: &CompanyFiles) -> Option<WallTime> {
-    chain_ends(&certificates(&files.certificate).ok()?)
 }
 
 /// Returns the certificates that no client would get, because earlier ones with the same kind of

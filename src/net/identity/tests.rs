@@ -104,7 +104,7 @@ fn certificate_expiry_is_read_from_file() {
     let issued = authority.issue_member("shop", "a", &[], (2031, 2, 3)).unwrap();
     let file = dir.path().join("a.crt");
     fs::write(&file, &issued.certificate).unwrap();
-    let ends = || certificate_ends(&certificates(&file).unwrap()[0]);
+    let ends = || chain_ends(&certificates(&file).unwrap());
     assert_eq!(ends(), WallTime::of_date("2031-02-03"));
     fs::write(&file, "-----BEGIN CERTIFICATE-----\nAAAA\n-----END CERTIFICATE-----\n").unwrap();
     assert_eq!(ends(), None);

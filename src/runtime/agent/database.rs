@@ -38,10 +38,10 @@ use biplane_model::{Address, EngineKind, GroupName, PlaneName};
 use biplane_net::secret_hosts::SecretHosts;
 use tokio::time::Instant;
 
-use crate::config::{AgentFile, Hooks};
+use crate::config::{AgentSettings, Hooks};
 use hook_engine::HookEngine;
 pub(super) use peer::{PeerAsker, answer_peer};
-pub use preflight::{PreflightError, preflight, preflight_file};
+pub use preflight::{PreflightError, preflight};
 pub(super) use problems::mismatch;
 use review::Review;
 pub(super) use steps::Extent;
@@ -95,12 +95,11 @@ impl Database {
     /// Opens the group's stores, if it has any. This changes nothing on disk. The engine keeps its files in
     /// `directory`, or else in the agent's `data_dir`.
     pub(super) fn open(
-        file: &AgentFile,
+        settings: &AgentSettings,
         group: &GroupName,
         hooks: &Arc<HookRunner>,
         directory: Option<PathBuf>,
     ) -> Option<Self> {
-        let settings = &file.settings;
         let (database, files) =
             (settings.databases.get(group)?, DatabaseFiles::new(&settings.data_dir, group));
         let context = EngineContext {
@@ -108,7 +107,7 @@ impl Database {
             directory: directory.unwrap_or_else(|| files.engine_dir()),
         };
         let entry = watch::Sender::new(files.entry().ok().flatten());
-        let stores = file.stores.get(group).map(|stores| {
+        let stores = settings.stores.get(group).map(|stores| {
             let hook_engine =
                 |own: &Hooks| HookEngine::new(group.clone(), own.clone(), Arc::clone(hooks));
             Arc::new(Stores::open(

@@ -14,7 +14,7 @@ use super::hooks::{HookOrder, HookRunner};
 use super::units::Units;
 use super::{locked, within};
 use crate::clock::Clock;
-use crate::config::AgentFile;
+use crate::config::AgentSettings;
 
 /// The groups of an agent.
 pub(super) type Groups = BTreeMap<GroupName, Arc<Group>>;
@@ -41,7 +41,7 @@ enum Processes {
 
 /// Opens the groups in `file` that `is_wanted`. This changes nothing on disk.
 pub(super) fn open(
-    file: &AgentFile,
+    file: &AgentSettings,
     hooks: &Arc<HookRunner>,
     is_wanted: impl Fn(&GroupName) -> bool,
 ) -> Groups {
@@ -63,7 +63,7 @@ pub(super) fn open(
             }),
         )
     };
-    file.settings.groups.iter().filter(|(name, _)| is_wanted(name)).map(group).collect()
+    file.groups.iter().filter(|(name, _)| is_wanted(name)).map(group).collect()
 }
 
 /// Whether a planned move has stopped the group's processes already.

@@ -20,7 +20,7 @@ use biplane_io::agent::{FileLock, RunningHooks, StoredLease};
 use biplane_kernel::lease::{HookKind, LeaseRecord};
 use biplane_model::{GroupName, Moment};
 
-use crate::config::{AgentFile, AgentSettings};
+use crate::config::AgentSettings;
 pub use keeper::GuardCommand;
 pub(super) use keeper::GuardKeeper;
 use tokio::time::{sleep, timeout};
@@ -51,14 +51,9 @@ pub async fn run_guard(
     orphaned: CancellationToken,
     stop: CancellationToken,
 ) {
-    run_guard_of(settings.into(), orphaned, stop).await;
-}
-
-/// Like [`run_guard`], and it stops a group's processes with its stores.
-pub async fn run_guard_of(file: AgentFile, orphaned: CancellationToken, stop: CancellationToken) {
-    let settings = Arc::new(file.settings.clone());
+    let settings = Arc::new(settings);
     let hooks = Arc::new(HookRunner::unrecorded(Arc::clone(&settings)));
-    let groups = super::group::open(&file, &hooks, |_| true);
+    let groups = super::group::open(&settings, &hooks, |_| true);
     let replaced = CancellationToken::new();
     let guard = Guard { settings: &settings, orphaned, stop, replaced: replaced.clone() };
     let watches = groups

@@ -6,7 +6,7 @@ use tokio::signal::unix::{SignalKind, signal};
 use tokio::sync::mpsc;
 
 use super::GuardCommand;
-use crate::config::{AgentFile, parse_agent_file};
+use crate::config::{AgentSettings, parse_agent};
 use crate::reload::off_thread;
 
 /// The file from which an agent has its settings.
@@ -22,14 +22,14 @@ pub struct AgentSource {
 /// A file that has further groups, and no other change.
 #[derive(Debug)]
 pub(super) struct Addition {
-    pub(super) file: AgentFile,
+    pub(super) file: AgentSettings,
     pub(super) guard: GuardCommand,
 }
 
 /// Runs until the future is dropped.
 pub(super) async fn watch(
     source: AgentSource,
-    mut current: AgentFile,
+    mut current: AgentSettings,
     additions: mpsc::Sender<Addition>,
 ) {
     let Ok(mut hangups) = signal(SignalKind::hangup()) else { return };
@@ -37,7 +37,7 @@ pub(super) async fn watch(
         let path = source.path.clone();
         let read = off_thread(move || {
             let text = std::fs::read_to_string(&path).map_err(|error| error.to_string())?;
-            Ok((parse_agent_file(&path, &text).map_err(|faults| faults.to_string())?, text))
+            Ok((parse_agent(&path, &text).map_err(|faults| faults.to_string())?, text))
         });
         let shown = source.path.display();
         match read.await {

@@ -6,13 +6,13 @@ use biplane_kernel::controller::RouteTable;
 use biplane_model::{GroupName, PlaneName, ServiceName};
 
 use super::access;
-use crate::config::{AgentFile, StoreEngine};
+use crate::config::{AgentSettings, StoreEngine};
 use crate::limits::LEASE_REPEATED;
 
 /// One store of files in `agent.toml`.
 #[derive(Clone, Copy, Debug)]
 pub struct FileStore<'a> {
-    file: &'a AgentFile,
+    file: &'a AgentSettings,
     group: &'a GroupName,
     pub name: &'a ServiceName,
     settings: &'a FilesSettings,
@@ -28,7 +28,7 @@ pub struct Restored {
 }
 
 impl<'a> FileStore<'a> {
-    pub fn all(file: &'a AgentFile) -> Vec<Self> {
+    pub fn all(file: &'a AgentSettings) -> Vec<Self> {
         let stores =
             file.stores.iter().flat_map(|(group, stores)| stores.iter().map(move |it| (group, it)));
         let of_files = stores.filter_map(|(group, store)| match &store.engine {
@@ -46,8 +46,8 @@ impl<'a> FileStore<'a> {
 
     /// Moves a set's files to the active plane, and replaces none there.
     pub async fn restore(&self, set: &SetAside) -> Result<Restored, String> {
-        let client = access::client(&self.file.settings, LEASE_REPEATED)
-            .map_err(|error| error.to_string())?;
+        let client =
+            access::client(self.file, LEASE_REPEATED).map_err(|error| error.to_string())?;
         let table: RouteTable =
             client.get_json("/v1/routes").await.map_err(|error| error.to_string())?;
         let Self { group, name, .. } = *self;

@@ -10,7 +10,7 @@ use biplane_kernel::controller::RouteTable;
 use biplane_kernel::lease::Agent;
 use biplane_model::{Epoch, GroupName, Moment};
 
-use crate::config::AgentFile;
+use crate::config::AgentSettings;
 
 use super::{database, locked};
 
@@ -47,11 +47,11 @@ impl UnholdableGroups {
     }
 
     /// Compares the configured databases with those in the route table, and logs changes.
-    pub(super) fn judge_databases(&self, file: &AgentFile, table: &RouteTable) {
+    pub(super) fn judge_databases(&self, file: &AgentSettings, table: &RouteTable) {
         let mismatch = |group: &GroupName| {
             Some((group.clone(), database::mismatch(file, group, table.leases.get(group)?)?))
         };
-        let found: BTreeMap<_, _> = file.settings.groups.keys().filter_map(mismatch).collect();
+        let found: BTreeMap<_, _> = file.groups.keys().filter_map(mismatch).collect();
         let mut before = locked(&self.mismatched);
         for (group, why) in found.iter().filter(|(group, why)| before.get(*group) != Some(*why)) {
             tracing::error!(%group, "{why}");

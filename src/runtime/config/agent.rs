@@ -30,47 +30,7 @@ use super::packet_filter::{read_kernel_gate, read_nft};
 /// The rule for units, unless the file has its own. It outlasts the start of an application that was restarted.
 const UNITS_CHECK: CheckRule = CheckRule { every: Duration::from_secs(5), stops: false, fall: 4 };
 
-/// All settings in `agent.toml`.
-#[derive(Clone, Debug, PartialEq, Eq)]
-#[non_exhaustive]
-pub struct AgentFile {
-    pub settings: AgentSettings,
-    /// The groups whose processes a planned move stops ahead of the fence.
-    pub(crate) applications: BTreeMap<GroupName, ApplicationSettings>,
-    /// The stores of each group that has more than one built-in database server, the first one first.
-    pub(crate) stores: BTreeMap<GroupName, Vec<StoreSettings>>,
-}
-
-impl From<AgentSettings> for AgentFile {
-    fn from(settings: AgentSettings) -> Self {
-        Self { settings, applications: BTreeMap::new(), stores: BTreeMap::new() }
-    }
-}
-
-impl AgentFile {
-    /// Returns whether this file differs from `old` only by further groups.
-    pub(crate) fn only_adds_to(&self, old: &Self) -> bool {
-        let mut rest = self.clone();
-        let is_old = |group: &GroupName| old.settings.groups.contains_key(group);
-        rest.settings.groups.retain(|group, _| is_old(group));
-        rest.settings.databases.retain(|group, _| is_old(group));
-        rest.applications.retain(|group, _| is_old(group));
-        rest.stores.retain(|group, _| is_old(group));
-        // The first database brings a listener.
-        rest.settings.listen.take_if(|_| old.settings.listen.is_none());
-        rest == *old
-    }
-
-    /// Returns the units of each group that has any.
-    pub fn units(&self) -> impl Iterator<Item = (&GroupName, &[String])> {
-        self.applications
-            .iter()
-            .map(|(group, it)| (group, it.units.as_slice()))
-            .filter(|(_, it)| !it.is_empty())
-    }
-}
-
-/// The settings in `agent.toml`, apart from `units` and further stores.
+/// The settings in `agent.toml`.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct AgentSettings {
     /// The agent's name, unique among the agents and gateways of the cluster.
@@ -106,9 +66,36 @@ pub struct AgentSettings {
     pub groups: BTreeMap<GroupName, Hooks>,
     /// The databases, each under the name of its group.
     pub databases: BTreeMap<GroupName, AgentDatabase>,
+    /// The groups whose processes a planned move stops ahead of the fence.
+    pub(crate) applications: BTreeMap<GroupName, ApplicationSettings>,
+    /// The stores of each group that has more than one built-in database server, the first one first.
+    pub(crate) stores: BTreeMap<GroupName, Vec<StoreSettings>>,
     /// The hosts that may get the logins of the databases.
     pub secret_hosts: SecretHosts,
     pub log: LogSettings,
+}
+
+impl AgentSettings {
+    /// Returns whether this file differs from `old` only by further groups.
+    pub(crate) fn only_adds_to(&self, old: &Self) -> bool {
+        let mut rest = self.clone();
+        let is_old = |group: &GroupName| old.groups.contains_key(group);
+        rest.groups.retain(|group, _| is_old(group));
+        rest.databases.retain(|group, _| is_old(group));
+        rest.applications.retain(|group, _| is_old(group));
+        rest.stores.retain(|group, _| is_old(group));
+        // The first database brings a listener.
+        rest.listen.take_if(|_| old.listen.is_none());
+        rest == *old
+    }
+
+    /// Returns the units of each group that has any.
+    pub fn units(&self) -> impl Iterator<Item = (&GroupName, &[String])> {
+        self.applications
+            .iter()
+            .map(|(group, it)| (group, it.units.as_slice()))
+            .filter(|(_, it)| !it.is_empty())
+    }
 }
 
 labelled! {
@@ -176,26 +163,13 @@ impl Hooks {
     }
 }
 
-/// Like [`parse_agent_file`], for a file without `units`, files, or several stores in one group.
-pub fn parse_agent(file: &Path, text: &str) -> Result<AgentSettings, Faults> {
-    Reader::read(&file.display().to_string(), text, |top| {
-        let read = read_file(file, top)?;
-        // An agent that ran without them would move a database without its application.
-        if !read.stores.is_empty() || read.units().next().is_some() {
-            let what = "`AgentSettings` cannot hold `units` or further stores".to_owned();
-            top.fault(&top.place, "", what, "read this file with `parse_agent_file`");
-        }
-        Some(read.settings)
-    })
-}
-
 /// Parses `agent.toml`. `file` names it in errors, and relative paths are resolved against its
 /// directory.
-pub fn parse_agent_file(file: &Path, text: &str) -> Result<AgentFile, Faults> {
+pub fn parse_agent(file: &Path, text: &str) -> Result<AgentSettings, Faults> {
     Reader::read(&file.display().to_string(), text, |top| read_file(file, top))
 }
 
-fn read_file(file: &Path, top: &Section<'_>) -> Option<AgentFile> {
+fn read_file(file: &Path, top: &Section<'_>) -> Option<AgentSettings> {
     let name = top.parsed("name", "a name for this agent", HolderName::new);
     let host = top.parsed_or_none("host", "the name of this host", HostName::new);
     let plane = top.parsed("plane", "the plane of this host", PlaneName::new);
@@ -226,7 +200,7 @@ fn read_file(file: &Path, top: &Section<'_>) -> Option<AgentFile> {
     let secret_hosts = read_secret_hosts(top);
     let log = read_log(top);
     let own = || name.as_ref().and_then(|name| HostName::new(name.as_str()).ok());
-    let settings = AgentSettings {
+    Some(AgentSettings {
         host: host.or_else(own)?,
         name: name?,
         plane: plane?,
@@ -243,10 +217,11 @@ fn read_file(file: &Path, top: &Section<'_>) -> Option<AgentFile> {
         isolation,
         groups,
         databases,
+        applications,
+        stores,
         secret_hosts,
         log,
-    };
-    Some(AgentFile { settings, applications, stores })
+    })
 }
 
 fn read_isolation(section: &Section<'_>) -> IsolationSettings {

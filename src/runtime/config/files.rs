@@ -12,7 +12,7 @@ use biplane_config::reader::{Reader, Section, path};
 use biplane_config::renamed::{CONTROLLER, PEER_LISTEN};
 use biplane_config::taken::ListenAddresses;
 use biplane_config::{Faults, limits};
-use biplane_gateway::{AccessLogTarget, Listen, ListenerOptions};
+use biplane_gateway::{AccessLogTarget, Listen};
 use biplane_io::packet_filter::GateSettings;
 use biplane_kernel::controller::Raise;
 use biplane_model::{
@@ -26,7 +26,7 @@ use super::AcmeSettings;
 use super::console::read_console;
 use super::hosts::read_secret_hosts;
 use super::lifecycle::{BackupSettings, read_backup, read_raise};
-use super::listen::{Listeners, read_listen};
+use super::listen::read_listen;
 use super::listen_address::listen_address;
 use super::oidc::read_oidc;
 use super::packet_filter::read_kernel_gate;
@@ -155,6 +155,7 @@ pub struct GatewaySettings {
     pub token: PathBuf,
     /// The listeners, each with its routes.
     pub listen: Vec<Listen>,
+    pub(crate) acme: Option<AcmeSettings>,
     /// The limits on requests in flight.
     pub limits: Vec<biplane_gateway::LimitSettings>,
     /// The address at which the gateway serves its health, routes and metrics.
@@ -338,28 +339,8 @@ pub(super) fn path_or_none(
     section.has(key).then(|| path(file, section, key, "the path of a file")).flatten()
 }
 
-/// All of `gateway.toml`, with the keys that are newer than [`GatewaySettings`].
-#[derive(Clone, Debug)]
-#[non_exhaustive]
-pub struct GatewayFile {
-    pub settings: GatewaySettings,
-    pub(crate) options: BTreeMap<SocketAddr, ListenerOptions>,
-    pub(crate) acme: Option<AcmeSettings>,
-}
-
-impl From<GatewaySettings> for GatewayFile {
-    fn from(settings: GatewaySettings) -> Self {
-        Self { settings, options: BTreeMap::new(), acme: None }
-    }
-}
-
-/// Parses `gateway.toml`, and leaves out what only [`GatewayFile`] has.
-pub fn parse_gateway(file: &Path, text: &str) -> Result<GatewaySettings, Faults> {
-    parse_gateway_file(file, text).map(|it| it.settings)
-}
-
 /// Parses `gateway.toml`.
-pub fn parse_gateway_file(file: &Path, text: &str) -> Result<GatewayFile, Faults> {
+pub fn parse_gateway(file: &Path, text: &str) -> Result<GatewaySettings, Faults> {
     Reader::read(&file.display().to_string(), text, |top| {
         let name = top.parsed("name", "a name for this gateway", GatewayName::new);
         let site = read_site(top);
@@ -371,7 +352,7 @@ pub fn parse_gateway_file(file: &Path, text: &str) -> Result<GatewayFile, Faults
         let admin = admin.unwrap_or(GATEWAY_ADMIN);
         let data_dir = path_or_none(file, top, "data_dir");
         let mut acme = AcmeSettings::read(file, top, data_dir.as_deref());
-        let Listeners { listen, options } = read_listen(file, top, admin, &mut acme);
+        let listen = read_listen(file, top, admin, &mut acme);
         let in_flight = super::in_flight::read_limits(top, &listen);
         let connect_timeout = top.time("connect_timeout", &limits::CONNECT_TIMEOUT);
         let connections = top.number("connections", &limits::GATEWAY_CONNECTIONS);
@@ -381,7 +362,7 @@ pub fn parse_gateway_file(file: &Path, text: &str) -> Result<GatewayFile, Faults
         let host = top.parsed_or_none("host", "the name of this host", HostName::new);
         let kernel_gate = read_kernel_gate(top, None);
         let log = read_log(top);
-        let settings = GatewaySettings {
+        Some(GatewaySettings {
             name: name?,
             site,
             public_addresses,
@@ -389,6 +370,7 @@ pub fn parse_gateway_file(file: &Path, text: &str) -> Result<GatewayFile, Faults
             ca: ca?,
             token: token?,
             listen,
+            acme: (!acme.names.is_empty()).then_some(acme),
             limits: in_flight,
             admin,
             connect_timeout,
@@ -400,8 +382,7 @@ pub fn parse_gateway_file(file: &Path, text: &str) -> Result<GatewayFile, Faults
             data_dir,
             kernel_gate,
             log,
-        };
-        Some(GatewayFile { settings, options, acme: Some(acme).filter(|it| !it.names.is_empty()) })
+        })
     })
 }
 

@@ -12,7 +12,7 @@ use biplane_config::cluster::read_networks;
 use biplane_config::host::{in_ascii, request_host};
 use biplane_config::limits::{self, NumberLimit};
 use biplane_config::reader::{Section, path};
-use biplane_gateway::{HostPattern, HttpMode, ListenerOptions, Rule, RuleSettings};
+use biplane_gateway::{HostPattern, HttpMode, Rule, RuleSettings};
 use biplane_model::ServiceName;
 use biplane_net::identity::CompanyFiles;
 
@@ -35,12 +35,12 @@ const KEYS: [&str; 10] = [
 ];
 
 /// Reads the settings of an `http` listener, without its upstreams. Returns `None` for a `tcp`
-/// listener. Its rules with `judge = false` are also added to `unjudged`.
+/// listener.
 pub(super) fn read_http(
     file: &Path,
     listen: &Section<'_>,
     upstreams: &Upstreams<'_>,
-    unjudged: &mut Vec<Rule>,
+    acme: &mut AcmeSettings,
 ) -> Option<HttpMode> {
     if !listen.choice("mode", &[("tcp", false), ("http", true)]) {
         for key in KEYS.into_iter().chain(headers::KEYS).filter(|key| listen.has(key)) {
@@ -72,7 +72,7 @@ pub(super) fn read_http(
         );
     }
     Some(HttpMode {
-        rules: read_rules(listen, upstreams, unjudged),
+        rules: read_rules(listen, upstreams),
         certificates: certificates.iter().filter_map(certificate).collect(),
         idle_timeout: listen.time("idle_timeout", &limits::IDLE_TIMEOUT),
         upstreams: BTreeMap::new(),
@@ -82,14 +82,12 @@ pub(super) fn read_http(
         error_page: path_or_none(file, listen, "error_page"),
         request_id: listen.boolean("request_id", false),
         headers: headers::read(listen),
+        http1_only: !read_http2(listen),
+        acme_files: acme.read_names(listen),
     })
 }
 
-pub(super) fn read_options(
-    listen: &Section<'_>,
-    acme: &mut AcmeSettings,
-    unjudged: Vec<Rule>,
-) -> ListenerOptions {
+fn read_http2(listen: &Section<'_>) -> bool {
     if listen.has("http2") && !listen.has("certificates") && !listen.has("acme") {
         let what =
             "has no effect: only a listener with TLS offers protocols to its clients".to_owned();
@@ -100,11 +98,7 @@ pub(super) fn read_options(
             "move it to the HTTPS listener, or for a plane write `protocol` in [upstreams.ROUTE]",
         );
     }
-    ListenerOptions {
-        http1_only: !listen.boolean("http2", true),
-        acme_files: acme.read_names(listen),
-        unjudged,
-    }
+    listen.boolean("http2", true)
 }
 
 /// Reads the port to which the listener redirects.
@@ -151,11 +145,7 @@ fn tables<'a>(listen: &Section<'a>, key: &'static str, limit: &NumberLimit) -> V
     tables
 }
 
-fn read_rules(
-    listen: &Section<'_>,
-    upstreams: &Upstreams<'_>,
-    unjudged: &mut Vec<Rule>,
-) -> Vec<Rule> {
+fn read_rules(listen: &Section<'_>, upstreams: &Upstreams<'_>) -> Vec<Rule> {
     let mut rules = Vec::new();
     let mut lines = BTreeMap::new();
     for table in tables(listen, "rules", &limits::LISTEN_RULES) {
@@ -166,9 +156,9 @@ fn read_rules(
         let settings = RuleSettings {
             headers: headers::read(&table),
             priority: super::in_flight::read_priority(&table),
+            unjudged: !table.boolean("judge", true),
             ..upstreams::read_retries(&table, &inherited)
         };
-        let is_judged = table.boolean("judge", true);
         table.finish();
         if host.is_some() != table.has("host") || path.is_some() != table.has("path") {
             continue;
@@ -193,7 +183,6 @@ fn read_rules(
             let what = format!("has the same host and path as the rule in line {first}");
             table.fault(&table.place, "", what, "remove one of them");
         }
-        unjudged.extend((!is_judged).then(|| rule.clone()));
         rules.push(rule);
     }
     rules
@@ -262,13 +251,18 @@ mod tests {
     }
 
     #[test]
-    fn rule_with_judge_false_is_among_the_options() {
+    fn rule_with_judge_false_is_unjudged() {
         let text = "name = 'g'\ncontrollers = ['192.0.2.1:7400']\nca = 'ca'\ntoken = 't'\n\
                     [[listen]]\naddress = '192.0.2.9:80'\nroute = 'web'\nmode = 'http'\n\
                     rules = [{ path = '/a', route = 'web' }, { path = '/b', route = 'web', judge = false }]";
-        let file = super::super::parse_gateway_file(Path::new("gateway.toml"), text);
-        let options = file.expect("it is whole").options.into_values();
-        let paths = options.flat_map(|it| it.unjudged).map(|rule| rule.path.to_string());
+        let file = super::super::parse_gateway(Path::new("gateway.toml"), text);
+        let rules = file
+            .expect("it is whole")
+            .listen
+            .into_iter()
+            .flat_map(|it| it.http)
+            .flat_map(|it| it.rules);
+        let paths = rules.filter(|rule| rule.settings.unjudged).map(|rule| rule.path.to_string());
         assert_eq!(Vec::from_iter(paths), ["/b"]);
     }
 

@@ -1,6 +1,5 @@
 //! Parses `[[listen]]` in `gateway.toml`.
 
-use std::collections::BTreeMap;
 use std::net::SocketAddr;
 use std::path::Path;
 
@@ -8,19 +7,14 @@ use biplane_config::cluster::{PROXY_WORDS, proxy_protocol, read_networks};
 use biplane_config::limits;
 use biplane_config::reader::Section;
 use biplane_config::taken::ListenAddresses;
-use biplane_gateway::{Listen, ListenerOptions};
+use biplane_gateway::Listen;
 use biplane_model::Network;
 use biplane_model::ServiceName;
 
 use super::AcmeSettings;
-use super::http_mode::{Upstreams, read_http, read_options};
+use super::http_mode::{Upstreams, read_http};
 use super::in_flight::read_priority;
 use super::listen_address::listen_address;
-
-pub(super) struct Listeners {
-    pub(super) listen: Vec<Listen>,
-    pub(super) options: BTreeMap<SocketAddr, ListenerOptions>,
-}
 
 /// Reads the listeners of a gateway, each with its address and routes.
 pub(super) fn read_listen(
@@ -28,8 +22,8 @@ pub(super) fn read_listen(
     top: &Section<'_>,
     admin: SocketAddr,
     acme: &mut AcmeSettings,
-) -> Listeners {
-    let (mut listen, mut options) = (Vec::new(), BTreeMap::new());
+) -> Vec<Listen> {
+    let mut listen = Vec::new();
     let mut taken = ListenAddresses::on_one_host();
     // Reserve the admin address, even if it is only the default.
     taken.take(top, "admin", "", admin.into());
@@ -42,9 +36,7 @@ pub(super) fn read_listen(
         let proxy_protocol = entry.parsed_or_none("proxy_protocol", PROXY_WORDS, proxy_protocol);
         let free_bind = entry.boolean("free_bind", false);
         let priority = read_priority(entry).unwrap_or_default();
-        let mut unjudged = Vec::new();
-        let http = read_http(file, entry, &upstreams, &mut unjudged);
-        options.extend(address.zip(http.is_some().then(|| read_options(entry, acme, unjudged))));
+        let http = read_http(file, entry, &upstreams, acme);
         entry.finish();
         if let Some(address) = address {
             taken.take(entry, "address", &format!(" of {}", entry.path), address.into());
@@ -67,7 +59,7 @@ pub(super) fn read_listen(
     }
     let whole = !listen.is_empty() && listen.len() == entries.len();
     upstreams.attach(&mut listen, whole);
-    Listeners { listen, options }
+    listen
 }
 
 /// Reads the networks of the load balancers in front of this listener, which pass on client

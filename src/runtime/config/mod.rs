@@ -21,16 +21,13 @@ mod secondaries;
 mod tests;
 
 pub(crate) use acme::AcmeSettings;
-pub use agent::{
-    AgentDatabase, AgentFile, AgentSettings, Hooks, IsolationSettings, KillHooksBy, parse_agent,
-    parse_agent_file,
-};
+pub use agent::{AgentDatabase, AgentSettings, Hooks, IsolationSettings, KillHooksBy, parse_agent};
 pub(crate) use agent::{ApplicationSettings, StoreEngine, StoreSettings};
 pub use client::{ClientSettings, Credential, parse_client};
 pub use driver::{DriverSettings, parse_driver};
 pub use files::{
-    GatewayFile, GatewaySettings, LocalNotify, LogSettings, NodeSettings, ObserverSettings,
-    parse_gateway, parse_gateway_file, parse_node, parse_observer,
+    GatewaySettings, LocalNotify, LogSettings, NodeSettings, ObserverSettings, parse_gateway,
+    parse_node, parse_observer,
 };
 pub use lifecycle::BackupSettings;
 pub use pull::PullSettings;

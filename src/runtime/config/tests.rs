@@ -206,7 +206,6 @@ fn agent_has_a_database_by_an_engine_or_by_hooks() {
         (hooks.to_owned(), "needs both `state` and `follow`"),
         (format!("{built_in}login.password = 'sesame'"), "must name a file"),
         (built_in.replace("mysql", "hooks"), "`databases.orders.state`: is missing"),
-        (format!("{built_in}[groups.shop]\nunits = ['web']"), "with `parse_agent_file`"),
     ] {
         let shown = agent(&text).expect_err(expected);
         assert!(shown.contains(expected) && !shown.contains("sesame"), "{expected}: {shown}");

@@ -16,8 +16,7 @@ use biplane_io::telemetry::Metrics;
 
 use super::renewal::FirstOrder;
 use super::withdrawal::Published;
-use crate::config;
-use crate::config::{GatewayFile, parse_gateway_file};
+use crate::config::{GatewaySettings, parse_gateway};
 use tokio::process::Command;
 use tokio::signal::unix::{Signal, SignalKind, signal};
 use tokio::sync::mpsc;
@@ -46,16 +45,16 @@ pub struct GatewayStartOptions {
 /// connections have ended.
 pub fn run(
     begin: GatewayStartOptions,
-    parsed: impl Into<GatewayFile>,
+    settings: GatewaySettings,
     metrics: Metrics,
     stop: CancellationToken,
 ) -> crate::Process<'static, GatewayStartError> {
-    Box::pin(run_until_stopped(begin, parsed.into(), metrics, stop))
+    Box::pin(run_until_stopped(begin, settings, metrics, stop))
 }
 
 async fn run_until_stopped(
     begin: GatewayStartOptions,
-    parsed: GatewayFile,
+    settings: GatewaySettings,
     metrics: Metrics,
     stop: CancellationToken,
 ) -> Result<(), GatewayStartError> {
@@ -63,10 +62,9 @@ async fn run_until_stopped(
     // Resolve the path now, before an upgrade replaces the executable.
     let program = own_program();
     // Any later change of these files triggers a reload.
-    let watched = file_names(&begin.file, &parsed);
+    let watched = file_names(&begin.file, &settings);
     let seen = stamps(&watched).await;
-    let parts = GatewayParts::of_file(&parsed, Some(metrics.clone()))?;
-    let settings = parsed.settings;
+    let parts = GatewayParts::read(&settings, Some(metrics.clone()))?;
     let needed = u64::try_from(settings.connections).unwrap_or(u64::MAX).saturating_mul(2);
     descriptors::raise_limit("this gateway", needed.saturating_add(GATEWAY_DESCRIPTORS));
     let GatewayStartOptions { file, takeover, given } = begin;
@@ -215,10 +213,10 @@ fn own_program() -> Option<PathBuf> {
 }
 
 /// Returns the files that the gateway's configuration depends on.
-fn file_names(file: &Path, parsed: &GatewayFile) -> Vec<PathBuf> {
-    let named = named_files(&parsed.settings).into_iter().map(|(_, path)| path);
+fn file_names(file: &Path, settings: &GatewaySettings) -> Vec<PathBuf> {
+    let named = named_files(settings).into_iter().map(|(_, path)| path);
     let mut all: Vec<_> = std::iter::once(file).chain(named).map(Path::to_owned).collect();
-    if let Some(acme) = &parsed.acme {
+    if let Some(acme) = &settings.acme {
         all.push(acme.account_key.clone());
         all.extend(acme.names.iter().map(|name| acme.certificate(name)));
     }
@@ -226,7 +224,7 @@ fn file_names(file: &Path, parsed: &GatewayFile) -> Vec<PathBuf> {
 }
 
 /// Returns the files that `gateway.toml` names, each after a description of its key.
-fn named_files(settings: &config::GatewaySettings) -> Vec<(String, &Path)> {
+fn named_files(settings: &GatewaySettings) -> Vec<(String, &Path)> {
     let mut all = vec![
         ("`ca`".to_owned(), settings.ca.as_path()),
         ("`token`".to_owned(), settings.token.as_path()),
@@ -308,7 +306,7 @@ struct GatewayProcess {
     program: Option<PathBuf>,
     metrics: Metrics,
     /// The settings in effect.
-    settings: config::GatewaySettings,
+    settings: GatewaySettings,
     running: RunningGateway,
     /// The files that the last readable `gateway.toml` names. If it was rejected because one of
     /// them is missing, the arrival of that file must cause another attempt.
@@ -389,11 +387,11 @@ impl GatewayProcess {
     }
 
     /// Reads the files, tries changed credentials and applies the new settings.
-    async fn load(&mut self) -> Result<config::GatewaySettings, Rejection> {
+    async fn load(&mut self) -> Result<GatewaySettings, Rejection> {
         let file = self.file.clone();
         let parsed = off_thread(move || Ok(read_settings(&file))).await??;
         self.watched = file_names(&self.file, &parsed);
-        let (settings, metrics) = (parsed.settings.clone(), self.metrics.clone());
+        let (settings, metrics) = (parsed.clone(), self.metrics.clone());
         let parts = off_thread(move || read_parts(&parsed, metrics)).await?;
         if parts.token.is_empty() && !self.running.parts.token.is_empty() {
             return Err(format!("{} holds no token", settings.token.display()).into());
@@ -435,18 +433,10 @@ impl GatewayProcess {
                 tracing::info!(listeners, "reloaded {file}");
                 service::status("");
                 // Keys that need a restart keep their values from startup.
-                let config::GatewaySettings {
-                    name, admin, host, data_dir, kernel_gate, log, ..
-                } = self.settings.clone();
-                self.settings = config::GatewaySettings {
-                    name,
-                    admin,
-                    host,
-                    data_dir,
-                    kernel_gate,
-                    log,
-                    ..settings
-                };
+                let GatewaySettings { name, admin, host, data_dir, kernel_gate, log, .. } =
+                    self.settings.clone();
+                self.settings =
+                    GatewaySettings { name, admin, host, data_dir, kernel_gate, log, ..settings };
             }
             Err(Rejection { why, alarm }) => {
                 service::status(&format!("{file} is not used: {why}"));
@@ -531,10 +521,10 @@ async fn accept_takeover_request(
     }
 }
 
-fn read_settings(file: &Path) -> Result<GatewayFile, Rejection> {
+fn read_settings(file: &Path) -> Result<GatewaySettings, Rejection> {
     let name = file.display().to_string();
     let bytes = std::fs::read(file).map_err(|error| format!("{name}: {error}"))?;
-    text_of(&name, bytes).and_then(|text| parse_gateway_file(file, &text)).map_err(|faults| {
+    text_of(&name, bytes).and_then(|text| parse_gateway(file, &text)).map_err(|faults| {
         let line = faults.list().first().map_or(1, |fault| faults.position(fault).line);
         let alarm =
             format!("line {line} of {name} is not valid: `biplane config check {name}` shows why");
@@ -542,16 +532,13 @@ fn read_settings(file: &Path) -> Result<GatewayFile, Rejection> {
     })
 }
 
-fn read_parts(parsed: &GatewayFile, metrics: Metrics) -> Result<GatewayParts, String> {
-    named_files(&parsed.settings).iter().try_for_each(|(key, path)| require_file(key, path))?;
-    GatewayParts::of_file(parsed, Some(metrics)).map_err(|error| error.to_string())
+fn read_parts(settings: &GatewaySettings, metrics: Metrics) -> Result<GatewayParts, String> {
+    named_files(settings).iter().try_for_each(|(key, path)| require_file(key, path))?;
+    GatewayParts::read(settings, Some(metrics)).map_err(|error| error.to_string())
 }
 
 /// Returns the changed keys that take effect only in a new process.
-fn needs_restart(
-    old: &config::GatewaySettings,
-    new: &config::GatewaySettings,
-) -> Vec<&'static str> {
+fn needs_restart(old: &GatewaySettings, new: &GatewaySettings) -> Vec<&'static str> {
     let differ = [
         ("name", old.name != new.name),
         ("admin", old.admin != new.admin),
@@ -582,7 +569,7 @@ mod tests {
             admin = "127.0.0.1:2"
             listen = [{ address = "127.0.0.1:3", route = "shop" }]
         "#;
-        let settings = config::parse_gateway(&dir.path().join("gateway.toml"), text).unwrap();
+        let settings = parse_gateway(&dir.path().join("gateway.toml"), text).unwrap();
         let parts = GatewayParts::read(&settings, None).unwrap();
         let listener = TakeoverListener::open(dir.path()).unwrap();
         let former = async {

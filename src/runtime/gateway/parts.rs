@@ -69,18 +69,9 @@ impl GatewayParts {
         settings: &config::GatewaySettings,
         metrics: Option<Metrics>,
     ) -> Result<Self, GatewayStartError> {
-        Self::of_file(&settings.clone().into(), metrics)
-    }
-
-    pub(super) fn of_file(
-        file: &config::GatewayFile,
-        metrics: Option<Metrics>,
-    ) -> Result<Self, GatewayStartError> {
-        let settings = &file.settings;
         let carried = GatewaySettings {
             listeners: settings.listen.clone(),
-            options: file.options.clone(),
-            challenges: super::acme_challenges(file)?,
+            challenges: super::acme_challenges(settings)?,
             limits: settings.limits.clone(),
             admin: Some(settings.admin),
             connect_timeout: settings.connect_timeout,
@@ -113,7 +104,7 @@ impl GatewayParts {
             stop_timeout: settings.stop_timeout,
             drain_timeout: settings.drain_timeout,
             metrics,
-            acme: file.acme.clone(),
+            acme: settings.acme.clone(),
         })
     }
 

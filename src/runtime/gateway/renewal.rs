@@ -19,7 +19,7 @@ use tokio::task::spawn_blocking;
 use tokio::time::sleep;
 
 use crate::clock::Clock;
-use crate::config::{AcmeSettings, GatewayFile};
+use crate::config::{AcmeSettings, GatewaySettings};
 
 /// The pause after a first failure. It triples with each further one, since authorities limit failed challenges.
 const FIRST_PAUSE: Duration = Duration::from_secs(10);
@@ -33,7 +33,7 @@ const FAILURES_TOLERATED: u32 = 1;
 ///
 /// # Errors
 /// Fails if the account's key cannot be used.
-pub fn acme_challenges(file: &GatewayFile) -> Result<Option<Challenges>, AccountKeyError> {
+pub fn acme_challenges(file: &GatewaySettings) -> Result<Option<Challenges>, AccountKeyError> {
     let Some(acme) = &file.acme else { return Ok(None) };
     Ok(Some(Challenges {
         names: acme.names.clone(),

@@ -6,14 +6,14 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
 
-use biplane::kernel::controller::{
+use biplane_harness::cluster::{NODES, PLANES};
+use biplane_kernel::controller::{
     Action, ConfigRequest, GatewayReport, Input, Response, SwitchKind, SwitchRequest,
 };
-use biplane::kernel::domain::{
+use biplane_kernel::ledger::TokenChange;
+use biplane_model::{
     AccessRole, GatewayName, GroupName, Incarnation, Moment, PlaneName, PrincipalName, WallTime,
 };
-use biplane::kernel::ledger::TokenChange;
-use biplane_harness::cluster::{NODES, PLANES};
 
 use super::trio::Trio;
 

@@ -5,16 +5,16 @@ use std::path::{Path, PathBuf};
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
-use biplane::edge::audit::{AUDIT_DIR, Archive};
-use biplane::edge::journal::JOURNAL_DIR;
-use biplane::edge::storage::{Identity, RedbStore, STORE_FILE, Store as _, open_dir};
-use biplane::kernel::consensus::PersistBatch;
-use biplane::kernel::controller::limits::LOG_ENTRIES;
-use biplane::kernel::controller::{Boot, Controller, Input, Output, View};
-use biplane::kernel::domain::{MemberId, Moment};
-use biplane::kernel::ledger::Cluster;
-use biplane::runtime::node::journal_recorder::JournalRecorder;
-use biplane::runtime::node::journal_thread::{JournalSettings, JournalThread};
+use biplane_kernel::consensus::PersistBatch;
+use biplane_kernel::controller::limits::LOG_ENTRIES;
+use biplane_kernel::controller::{Boot, Controller, Input, Output, View};
+use biplane_kernel::ledger::Cluster;
+use biplane_model::{MemberId, Moment};
+use biplane_runtime::node::journal_recorder::JournalRecorder;
+use biplane_runtime::node::journal_thread::{JournalSettings, JournalThread};
+use biplane_storage::audit::{AUDIT_DIR, Archive};
+use biplane_storage::journal::JOURNAL_DIR;
+use biplane_storage::{Identity, RedbStore, STORE_FILE, Store as _, open_dir};
 
 /// Size limit of the audit log. Like the journal's, it is small enough for many rotations.
 pub(super) const AUDIT_MIB: u64 = 16;
@@ -126,8 +126,8 @@ impl Node {
             recovered,
             seed: 7,
             log_entries: LOG_ENTRIES,
-            ruleset: biplane::kernel::ledger::RULESET,
-            raise: biplane::kernel::controller::Raise::AtOnce,
+            ruleset: biplane_kernel::ledger::RULESET,
+            raise: biplane_kernel::controller::Raise::AtOnce,
             learned: Arc::default(),
         };
         let controller = Controller::start(now, boot.clone()).unwrap();
@@ -188,7 +188,7 @@ impl Node {
     }
 
     /// Appends an applied entry to the audit log.
-    pub(super) fn note(&mut self, record: &biplane::kernel::ledger::AuditRecord) {
+    pub(super) fn note(&mut self, record: &biplane_kernel::ledger::AuditRecord) {
         self.life.as_mut().expect("it just spoke").archive.append(record).unwrap();
     }
 

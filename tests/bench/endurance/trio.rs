@@ -4,15 +4,15 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
 
-use biplane::kernel::controller::{
+use biplane_harness::cluster::NODES;
+use biplane_kernel::controller::{
     Action, ClientRequest, Effect, EffectOrder, Input, Output, Receipt, ReceiptOutcome, RequestId,
     Response, Traffic, View,
 };
-use biplane::kernel::domain::{
+use biplane_kernel::zone::EpochRecord;
+use biplane_model::{
     MemberId, Moment, ProbeFault, ProbeOrder, ProbeResult, ProbeTimings, WallTime,
 };
-use biplane::kernel::zone::EpochRecord;
-use biplane_harness::cluster::NODES;
 
 use super::super::cluster::plane_host;
 use super::node::{Node, Sizes};

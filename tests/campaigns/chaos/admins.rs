@@ -5,9 +5,8 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use std::thread::JoinHandle;
 use std::time::Duration;
 
-use biplane::kernel::domain::bits::mix;
-use biplane::sim::rng::Rng;
-use biplane::sim::rng::Stream;
+use biplane_model::bits::mix;
+use biplane_sim::rng::{Rng, Stream};
 
 use super::api::{Api, Tls};
 use super::files::GROUPS;

@@ -3,13 +3,13 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use biplane::edge::api::client::{ApiClient, ApiError, ClientTimes};
-use biplane::edge::api::{AcceptedBody, ConfigWish, ConfiguredBody, NewToken, SwitchBody};
-use biplane::edge::identity::new_token;
-use biplane::kernel::controller::SwitchKind;
-use biplane::kernel::domain::{AccessRole, PlaneName, PrincipalName};
+use biplane_api::client::{ApiClient, ApiError, ClientTimes};
+use biplane_api::{AcceptedBody, ConfigWish, ConfiguredBody, NewToken, SwitchBody};
 use biplane_harness::cluster::PLANES;
 use biplane_harness::wait::block_on;
+use biplane_kernel::controller::SwitchKind;
+use biplane_model::{AccessRole, PlaneName, PrincipalName};
+use biplane_net::identity::new_token;
 use serde_json::Value;
 
 use super::files::GROUPS;
@@ -43,7 +43,7 @@ impl Api {
 
     /// Creates a token with this name, and returns its secret.
     pub(crate) fn make_token(&self, name: &str, role: AccessRole) -> Result<String, ApiError> {
-        let (token, hash) = new_token(biplane::runtime::clock::Clock.entropy());
+        let (token, hash) = new_token(biplane_runtime::clock::Clock.entropy());
         let name = PrincipalName::new(name).expect("a short word");
         let body = NewToken { name, role, groups: Default::default(), hash, expires: None };
         block_on(self.client.post_json::<_, ()>("/v1/tokens", &body, None)).map(|_| token)

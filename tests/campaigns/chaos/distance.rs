@@ -5,10 +5,10 @@ use std::fmt;
 use std::path::Path;
 use std::time::Duration;
 
-use biplane::sim::rng::{Rng, Stream};
 use biplane_harness::namespace::on_hub;
 use biplane_harness::network::Host;
 use biplane_harness::process::Process;
+use biplane_sim::rng::{Rng, Stream};
 
 use super::verdict::until;
 

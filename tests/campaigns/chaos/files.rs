@@ -4,11 +4,11 @@
 use std::fmt::Write as _;
 use std::path::{Path, PathBuf};
 
-use biplane::edge::identity::Authority;
 use biplane_harness::cluster::{NODES, PLANES, file_head, on_host, write};
 use biplane_harness::installation::Installation;
 use biplane_harness::network::Host;
 use biplane_harness::process::run_words;
+use biplane_net::identity::Authority;
 
 use super::receiver;
 use super::world::NAMES;

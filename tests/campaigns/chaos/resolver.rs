@@ -13,11 +13,11 @@ use std::sync::{Arc, Mutex, PoisonError};
 use std::thread::sleep;
 use std::time::{Duration, Instant};
 
-use biplane::edge::dns::ask_addresses;
 use biplane_harness::cluster::{DNS, MEMBER, NODES, PLANES, write};
 use biplane_harness::network::{Cut, Host};
 use biplane_harness::round::Isolation;
 use biplane_harness::wait::block_on;
+use biplane_io::dns::ask_addresses;
 
 use super::api::{Api, Tls};
 use super::files::{self, address, name};

@@ -3,9 +3,9 @@
 use std::thread::sleep;
 use std::time::{Duration, Instant};
 
-use biplane::edge::api::client::ApiError;
-use biplane::kernel::domain::AccessRole;
+use biplane_api::client::ApiError;
 use biplane_harness::cluster::NODES;
+use biplane_model::AccessRole;
 
 use super::api::{Api, Tls};
 

@@ -8,9 +8,9 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use std::thread::{JoinHandle, sleep};
 use std::time::{Duration, Instant};
 
-use biplane::kernel::domain::AccessRole;
 use biplane_harness::cluster::{NODES, write};
 use biplane_harness::process::run_words;
+use biplane_model::AccessRole;
 use serde_json::{Value, json};
 
 use super::admins::{self, ADMINS};

@@ -2,7 +2,7 @@
 
 use std::fmt;
 
-use biplane::sim::rng::{Rng, Stream};
+use biplane_sim::rng::{Rng, Stream};
 
 /// Milliseconds without new faults at the start of a run (`QUIET`) and at its end (`LAST`).
 const QUIET: u64 = 1_000;

@@ -8,10 +8,10 @@ use std::sync::{Arc, Mutex, PoisonError};
 use std::thread::JoinHandle;
 use std::time::{Duration, Instant};
 
-use biplane::edge::dns::{ask_addresses, ask_epoch};
 use biplane_harness::cluster::{NODES, PLANES};
 use biplane_harness::network::{Host, Network};
 use biplane_harness::wait::block_on;
+use biplane_io::dns::{ask_addresses, ask_epoch};
 
 use super::api::counter;
 use super::files::{GROUPS, address, name};

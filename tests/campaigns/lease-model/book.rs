@@ -10,16 +10,16 @@ use std::collections::BTreeSet;
 use std::sync::Arc;
 use std::time::Duration;
 
-use biplane::config::parse_cluster;
-use biplane::kernel::domain::{
+use biplane_config::parse_cluster;
+use biplane_kernel::lease::{Enforcement, Exclusive, GroupLease, Holder, Proof, Run, Terms};
+use biplane_kernel::ledger::{
+    Command, Envelope, FORMAT, FenceProof, LEASES_SINCE, Ledger, Move, RequestKey, SwitchCommand,
+};
+use biplane_kernel::switchover::{Event, Kind, State as Saga};
+use biplane_model::{
     Epoch, GroupName, HolderName, HostName, Incarnation, LedgerTime, MemberId, PlaneName,
     ServiceName, StatePair, SwitchoverId, WallTime,
 };
-use biplane::kernel::lease::{Enforcement, Exclusive, GroupLease, Holder, Proof, Run, Terms};
-use biplane::kernel::ledger::{
-    Command, Envelope, FORMAT, FenceProof, LEASES_SINCE, Ledger, Move, RequestKey, SwitchCommand,
-};
-use biplane::kernel::switchover::{Event, Kind, State as Saga};
 
 use super::shelf::{Interner, Memo};
 
@@ -270,7 +270,7 @@ fn commands(page: &Page, output: ModelEntry) -> Vec<Command> {
 }
 
 /// Returns the example cluster, with its group made exclusive under these lease terms.
-fn cluster(terms: Terms) -> biplane::kernel::ledger::Cluster {
+fn cluster(terms: Terms) -> biplane_kernel::ledger::Cluster {
     let text = include_str!("../../../config/cluster.toml");
     let mut cluster = parse_cluster("cluster.toml", text).expect("the example is sound").cluster;
     let enforcement = Enforcement::Cooperative;

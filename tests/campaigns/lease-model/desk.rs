@@ -7,10 +7,10 @@
 
 use std::time::Duration;
 
-use biplane::kernel::domain::Moment;
-use biplane::kernel::lease::{
+use biplane_kernel::lease::{
     FenceTimes, GroupLease, HeldLease, HolderAction, Phase, Proof, Renewal, Terms,
 };
+use biplane_model::Moment;
 
 use super::book::{HolderProcess, epoch, group, plane, small};
 use super::shelf::{Interner, Memo, NOW, older};

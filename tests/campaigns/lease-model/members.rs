@@ -4,8 +4,8 @@
 //! Every entry except a fence is committed as it is appended, because uncommitted entries of other
 //! kinds have no effect. A third member votes, but has no other role.
 
-use biplane::kernel::lease::Proof;
-use biplane::kernel::switchover::State as Saga;
+use biplane_kernel::lease::Proof;
+use biplane_kernel::switchover::State as Saga;
 
 use super::book::{ModelEntry, small};
 use super::desk::FenceTimesEvent;

@@ -6,7 +6,7 @@
 
 use std::sync::atomic::{AtomicU64, Ordering};
 
-use biplane::kernel::lease::{RenewalReply, Terms, answer};
+use biplane_kernel::lease::{RenewalReply, Terms, answer};
 
 use super::book::{HolderProcess, LedgerCache, ModelEntry, Page, small};
 use super::desk::{FenceTimesEvent, HolderEvent, LeaseStateCache};

@@ -10,8 +10,8 @@
 use std::collections::BTreeSet;
 use std::time::Duration;
 
-use biplane::kernel::domain::{Epoch, GroupName, HolderName, Moment, PlaneName};
-use biplane::kernel::lease::{HeldLease, Holder, HolderAction, Phase, Renewal, Run, Terms};
+use biplane_kernel::lease::{HeldLease, Holder, HolderAction, Phase, Renewal, Run, Terms};
+use biplane_model::{Epoch, GroupName, HolderName, Moment, PlaneName};
 use stateright::{Model, Property};
 
 /// The name of the invariant.

@@ -4,7 +4,7 @@ use std::fmt::Debug;
 use std::process::ExitCode;
 use std::time::{Duration, Instant};
 
-use biplane::kernel::mutants::Mutant;
+use biplane_model::mutants::Mutant;
 use stateright::{Checker, Expectation, HasDiscoveries, Model, Path};
 
 use super::checks::{FENCED_IS_OVER, ONE_ACTS};
@@ -126,7 +126,7 @@ fn must_show(mutant: Mutant) -> &'static str {
 /// fault, it succeeds if the fault was found.
 pub(crate) fn run(wanted: &RunOptions) -> ExitCode {
     if let Some(mutant) = wanted.mutant
-        && !biplane::kernel::mutants::plant(mutant)
+        && !biplane_model::mutants::plant(mutant)
     {
         eprintln!("planted faults need a build with `--features mutants`");
         return ExitCode::from(2);

@@ -6,7 +6,7 @@ use std::hash::Hash;
 use std::sync::{Arc, RwLock};
 use std::time::Duration;
 
-use biplane::kernel::domain::Moment;
+use biplane_model::Moment;
 use serde::Serialize;
 use serde::de::DeserializeOwned;
 use serde_json::Value;

@@ -5,7 +5,7 @@ use std::fs;
 use std::process::Command;
 use std::time::Duration;
 
-use biplane::config::parse_cluster;
+use biplane_config::parse_cluster;
 
 use crate::evidence::TestDir;
 use crate::process::{BIPLANE, Running};

@@ -3,7 +3,7 @@
 
 use std::process::Command;
 
-use biplane::edge::telemetry::MetricKind;
+use biplane_io::telemetry::MetricKind;
 use serde_json::{Value, json};
 
 use super::rules::{Rule, Series};

@@ -13,11 +13,11 @@ use std::net::{SocketAddr, TcpListener};
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 
-use biplane::edge::telemetry::names::{
+use biplane_io::telemetry::names::{
     BUILD_INFO, CLOCK_DIFFERENCE, COMMIT_SECONDS, DNS_LIMITED, DNS_PANICS, KERNEL_GATE_FAILURES,
     LAG, OPEN_QUESTIONS, OVERLOADED, PERSIST_SECONDS, QUEUE_DEPTH, QUEUE_DROPPED, QUORUM,
 };
-use biplane::edge::telemetry::{Metrics, record_alarms};
+use biplane_io::telemetry::{Metrics, record_alarms};
 
 /// The alerts that the fake exporter triggers.
 pub(super) const FAKED: &[&str] = &[

@@ -5,9 +5,9 @@ use std::collections::BTreeSet;
 use std::io::{Read as _, Write as _};
 use std::time::Duration;
 
-use biplane::edge::identity::{Authority, api_client_tls};
-use biplane::kernel::domain::WallTime;
-use biplane::runtime::clock::Clock;
+use biplane_model::WallTime;
+use biplane_net::identity::{Authority, api_client_tls};
+use biplane_runtime::clock::Clock;
 use rustix::process::Signal;
 use serde_json::json;
 

@@ -13,8 +13,8 @@ mod rules;
 use std::collections::BTreeSet;
 use std::process::Command;
 
-use biplane::edge::telemetry::{METRICS, MetricKind, MetricName};
-use biplane::kernel::ledger::AlarmKind;
+use biplane_io::telemetry::{METRICS, MetricKind, MetricName};
+use biplane_kernel::ledger::AlarmKind;
 use rules::{Rule, rules};
 
 /// The `promtool` unit tests of the alerts, relative to the crate's directory.

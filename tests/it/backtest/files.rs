@@ -6,7 +6,7 @@
 use std::fs;
 use std::ops::Range;
 
-use biplane::kernel::domain::WallTime;
+use biplane_model::WallTime;
 use serde_json::{Value, json};
 use tempfile::NamedTempFile;
 

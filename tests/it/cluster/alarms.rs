@@ -6,7 +6,7 @@ use std::net::{SocketAddr, TcpListener};
 use std::sync::mpsc::{Receiver, channel};
 use std::time::Instant;
 
-use biplane::edge::notify::signature;
+use biplane_net::signature::signature;
 use serde_json::Value;
 
 use super::super::process::until;

@@ -4,9 +4,9 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 
-use biplane::edge::api::FreezeBody;
-use biplane::edge::api::client::EventUpdate;
-use biplane::kernel::domain::EventId;
+use biplane_api::FreezeBody;
+use biplane_api::client::EventUpdate;
+use biplane_model::EventId;
 
 use super::super::process::{BIPLANE, until};
 use super::super::world::{EAST, LIMIT, NODES, World};

@@ -7,7 +7,7 @@ use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 use std::sync::{Arc, Mutex, PoisonError};
 use std::time::{Duration, Instant};
 
-use biplane::gateway::limits::COPY_BYTES;
+use biplane_gateway::limits::COPY_BYTES;
 use rustix::process::Signal;
 
 use super::super::process::{Running, until};

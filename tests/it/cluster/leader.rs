@@ -3,7 +3,7 @@
 use std::io::Write as _;
 use std::time::Duration;
 
-use biplane::edge::identity::api_client_tls;
+use biplane_net::identity::api_client_tls;
 use rustix::process::Signal;
 use serde_json::Value;
 

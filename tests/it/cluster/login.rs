@@ -7,9 +7,9 @@ use std::os::unix::fs::PermissionsExt as _;
 use std::path::PathBuf;
 use std::process::Command;
 
-use biplane::edge::api::client::{ApiClient, ApiError};
-use biplane::edge::identity::api_client_tls;
+use biplane_api::client::{ApiClient, ApiError};
 use biplane_harness::wait::block_on;
+use biplane_net::identity::api_client_tls;
 use serde_json::{Value, json};
 
 use crate::console::page::{DESKTOP, Page};

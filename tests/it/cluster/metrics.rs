@@ -2,7 +2,7 @@
 
 use std::collections::BTreeSet;
 
-use biplane::edge::identity::api_client_tls;
+use biplane_net::identity::api_client_tls;
 
 use super::super::hostile::wire::{connect, connect_tls, exchange};
 use super::super::process::until;

@@ -3,7 +3,7 @@
 use std::os::unix::fs::symlink;
 use std::process::Command;
 
-use biplane::config::parse_cluster;
+use biplane_config::parse_cluster;
 
 use crate::evidence::TestDir;
 

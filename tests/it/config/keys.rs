@@ -11,7 +11,7 @@ use std::path::Path;
 use std::sync::LazyLock;
 
 use biplane::config::{self, Fault, Faults};
-use biplane::kernel::zone::RECORD_TYPES;
+use biplane_kernel::zone::RECORD_TYPES;
 use toml::{Table, Value};
 
 /// The kinds of configuration file.
@@ -51,8 +51,8 @@ pub(super) fn read(file: &str, content: &Table) -> Result<String, Faults> {
         "cluster" => format!("{:?}", config::parse_cluster(file, &text)?.cluster),
         "node" => format!("{:?}", config::parse_node(name, &text)?),
         "observer" => format!("{:?}", config::parse_observer(name, &text)?),
-        "gateway" => format!("{:?}", config::parse_gateway_file(name, &text)?),
-        "agent" => format!("{:?}", config::parse_agent_file(name, &text)?),
+        "gateway" => format!("{:?}", config::parse_gateway(name, &text)?),
+        "agent" => format!("{:?}", config::parse_agent(name, &text)?),
         "driver" => format!("{:?}", config::parse_driver(name, &text)?),
         "client" => format!("{:?}", config::parse_client(name, &text)?),
         _ => panic!("`{file}` is not one of {FILES:?}"),

@@ -9,10 +9,10 @@
 
 use std::time::Duration;
 
-use biplane::config::limits::{NUMBERS, TIMES, words};
-use biplane::edge::api::Limits;
-use biplane::edge::{kernel_gate, probe};
-use biplane::kernel::{consensus, controller, ledger};
+use biplane_api::Limits;
+use biplane_config::limits::{NUMBERS, TIMES, words};
+use biplane_io::{packet_filter, probe};
+use biplane_kernel::{consensus, controller, ledger};
 
 use super::keys::CHECK;
 
@@ -104,7 +104,7 @@ fn fixed(name: &str) -> Option<u64> {
         "drills kept" => ledger::limits::DRILLS_KEPT,
         "events kept" => ledger::limits::EVENTS_KEPT,
         "gateways" => controller::limits::GATEWAYS,
-        "passes" => kernel_gate::limits::PASSES,
+        "passes" => packet_filter::limits::PASSES,
         "reason" => ledger::limits::REASON_MAX,
         "switchovers kept" => ledger::limits::SWITCHOVERS_KEPT,
         "tokens" => ledger::limits::TOKENS,

@@ -3,7 +3,7 @@
 
 use std::sync::LazyLock;
 
-use biplane::config::duration;
+use biplane_config::duration;
 use toml::{Table, Value};
 
 use super::keys::{self, Keys, MINIMAL};

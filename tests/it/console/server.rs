@@ -1,7 +1,7 @@
 //! Tests the controllers' support for the console without a browser: serving a company's own
 //! certificate, and idempotency keys.
 
-use biplane::edge::identity::api_client_tls;
+use biplane_net::identity::api_client_tls;
 use serde_json::{Value, json};
 
 use super::{admin, run};

@@ -5,8 +5,8 @@ use std::net::SocketAddr;
 use std::path::Path;
 use std::time::Duration;
 
-use biplane::edge::dns::{ask_addresses, ask_serial};
 use biplane_harness::wait::block_on;
+use biplane_io::dns::{ask_addresses, ask_serial};
 
 use super::server::{IPS, Server, plane_in, run, write};
 use crate::world::EAST;

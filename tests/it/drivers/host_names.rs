@@ -3,10 +3,11 @@
 
 use std::path::Path;
 
-use biplane::config::parse_driver;
-use biplane::edge::actuate::{Failure, Inspection, Target, Wanted, inspect};
-use biplane::edge::names::Names;
-use biplane::kernel::domain::ServiceName;
+use biplane_drivers::{Target, inspect};
+use biplane_kernel::driver::{Failure, Inspection, Wanted};
+use biplane_model::ServiceName;
+use biplane_net::names::Names;
+use biplane_runtime::config::parse_driver;
 use serde_json::{Value, json};
 use tokio::runtime::Runtime;
 

@@ -4,11 +4,12 @@ use std::fmt::Write as _;
 use std::path::{Path, PathBuf};
 use std::process::Command;
 
-use biplane::config::parse_driver;
-use biplane::edge::actuate::{Target, Wanted};
-use biplane::edge::names::Names;
-use biplane::kernel::controller::RouteTable;
+use biplane_drivers::Target;
 use biplane_harness::retry::retried;
+use biplane_kernel::controller::RouteTable;
+use biplane_kernel::driver::Wanted;
+use biplane_net::names::Names;
+use biplane_runtime::config::parse_driver;
 use serde_json::Value;
 
 use super::server::{Daemon, LIMIT, Server, http, write};

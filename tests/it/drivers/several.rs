@@ -4,8 +4,8 @@ use std::os::unix::process::CommandExt as _;
 use std::process::Command;
 use std::time::Duration;
 
-use biplane::edge::dns::ask_addresses;
 use biplane_harness::wait::block_on;
+use biplane_io::dns::ask_addresses;
 
 use super::rig::head;
 use super::server::{Daemon, LIMIT, http, run, write};

@@ -3,7 +3,8 @@
 
 use std::time::Duration;
 
-use biplane::edge::actuate::{Failure, Inspection, Observed, Wanted, inspect};
+use biplane_drivers::inspect;
+use biplane_kernel::driver::{Failure, Inspection, Observed, Wanted};
 use rustix::process::Signal;
 use tokio::runtime::Runtime;
 

@@ -13,10 +13,11 @@ use std::fmt::Write as _;
 use std::path::{Path, PathBuf};
 use std::time::{Duration, Instant};
 
-use biplane::config::parse_driver;
-use biplane::edge::actuate::{Accounts, Failure, Observed, Wanted};
-use biplane::edge::names::Names;
-use biplane::kernel::controller::RouteEntry;
+use biplane_drivers::Accounts;
+use biplane_kernel::driver::{Failure, Observed, Wanted};
+use biplane_model::RouteEntry;
+use biplane_net::names::Names;
+use biplane_runtime::config::parse_driver;
 use serde_json::{Value, json};
 
 use super::rig::head;

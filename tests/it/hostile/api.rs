@@ -5,7 +5,7 @@ use std::io::Write as _;
 use std::net::SocketAddr;
 use std::sync::Arc;
 
-use biplane::edge::identity::api_client_tls;
+use biplane_net::identity::api_client_tls;
 use rustls::ClientConfig;
 
 use super::health::ResourceBaseline;

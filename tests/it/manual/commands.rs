@@ -89,7 +89,7 @@ fn unabbreviated(span: &str) -> String {
 }
 
 fn faults(manual: &Manual) -> Vec<String> {
-    let mut parser = biplane::cli::command_line();
+    let mut parser = biplane_cli::command_line();
     let mut faults = Vec::new();
     for block in &manual.blocks {
         for words in commands_of(&block.text).iter().filter_map(|words| arguments(words)) {

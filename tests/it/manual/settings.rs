@@ -226,7 +226,7 @@ fn check(place: &str, snippet: Table) -> Vec<Fault> {
     merge(&mut file, nested);
     let (name, text) = (Path::new(kind), file.to_string());
     let faults = match kind {
-        "agent" => config::parse_agent_file(name, &text).err(),
+        "agent" => config::parse_agent(name, &text).err(),
         "client" => config::parse_client(name, &text).err(),
         "driver" => config::parse_driver(name, &text).err(),
         "gateway" => config::parse_gateway(name, &text).err(),

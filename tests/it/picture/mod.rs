@@ -7,9 +7,9 @@ use std::path::Path;
 use std::process::Command;
 use std::time::Duration;
 
-use biplane::sim::cluster::{Shape, cluster};
-use biplane::sim::picture::{Class, Fate, Head, Recorder, html};
 use biplane_harness::chromium::{self, Tab};
+use biplane_sim::cluster::{Shape, cluster};
+use biplane_sim::picture::{Class, Fate, Head, Recorder, html};
 use serde_json::{Value, json};
 
 use crate::evidence::TestDir;

@@ -1,6 +1,6 @@
 //! Parses the commands that `status`, the console and the pages advise, with the real command line.
 
-use biplane::cli::command_line;
+use biplane_cli::command_line;
 
 use super::{assert_no_faults, root, rust_files};
 

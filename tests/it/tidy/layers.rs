@@ -56,17 +56,11 @@ fn module_of(path: &str) -> String {
     path.trim_end_matches("/mod").trim_end_matches("/lib").replace('/', "::")
 }
 
-/// Returns whether `module` offers items under the paths of earlier versions.
-fn is_compat(module: &str) -> bool {
-    module.starts_with("facade") || module.split("::").nth(1) == Some("compat")
-}
-
 /// Returns an error for each import of this file that breaks the layering.
 pub(crate) fn faults(source: &Source) -> Vec<String> {
     let module = module_of(&source.path);
-    // The roots of `kernel` and `io` only declare submodules. The root crate is above all layers,
-    // and `compat` re-exports items of any layer under their former paths.
-    if matches!(module.as_str(), "lib" | "main" | "kernel" | "io") || is_compat(&module) {
+    // The roots of `kernel` and `io` only declare submodules. The root crate is above all layers.
+    if matches!(module.as_str(), "lib" | "main" | "kernel" | "io") {
         return Vec::new();
     }
     let Some((layer, home)) = layer_of(&module) else {
@@ -219,11 +213,10 @@ mod tests {
     }
 
     #[test]
-    fn import_from_higher_crate_is_detected_except_in_compat() {
+    fn import_from_higher_crate_is_detected() {
         let text = "use biplane_runtime::clock::Clock;";
         let found = faults_of("src/config/lib.rs", text);
         assert_eq!(found, ["src/config/lib.rs:1: config imports from above: runtime"]);
-        assert_eq!(faults_of("src/config/compat.rs", text), Vec::<String>::new());
     }
 
     #[test]

@@ -67,15 +67,6 @@ fn kernel_has_no_clock_randomness_async_io_floats_or_hash_order() {
 }
 
 #[test]
-fn facade_names_every_item_that_it_offers() {
-    let facade = sources("src/facade");
-    assert!(facade.len() > 5, "the facade was not found");
-    let lines = facade.iter().flat_map(|source| source.code().split(';').map(str::trim));
-    let globs = lines.filter(|line| line.contains("use biplane_") && line.contains('*'));
-    assert_no_faults(globs.map(|line| format!("list the items by name: {line}")).collect());
-}
-
-#[test]
 fn simulator_depends_on_no_socket_gateway_or_database_code() {
     let mut needed = std::collections::BTreeSet::new();
     let mut open = vec!["sim".to_owned()];

@@ -5,13 +5,13 @@ use std::io::{Read as _, Write as _};
 use std::net::{IpAddr, SocketAddr, TcpStream};
 use std::time::Duration;
 
-use biplane::config::parse_client;
-use biplane::edge::api::client::{ANY, ApiClient, ClientTimes};
-use biplane::edge::api::{AcceptedBody, SwitchBody};
-use biplane::edge::dns::ask_addresses;
-use biplane::kernel::domain::PlaneName;
+use biplane_api::client::{ANY, ApiClient, ClientTimes};
+use biplane_api::{AcceptedBody, SwitchBody};
 use biplane_harness::installation::Installation;
 use biplane_harness::wait::block_on;
+use biplane_io::dns::ask_addresses;
+use biplane_model::PlaneName;
+use biplane_runtime::config::parse_client;
 use serde_json::Value;
 
 use super::PLANES;

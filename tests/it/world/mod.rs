@@ -10,7 +10,7 @@ use std::collections::BTreeMap;
 use std::net::SocketAddr;
 use std::time::Duration;
 
-use biplane::config::parse_cluster;
+use biplane_config::parse_cluster;
 use biplane_harness::installation::Installation;
 use biplane_harness::wait::try_until;
 use rustix::process::Signal;

@@ -164,11 +164,14 @@ async fn websocket_that_the_plane_drops_at_once_has_failed() {
 async fn health_checks_and_rules_without_judge_are_no_users() {
     let (east, west) = (Server::start("east", None).await, Server::start("west", None).await);
     let (path, route) = (name("/status".parse()), name(ServiceName::new("web")));
-    let rule = Rule { host: HostPattern::Any, path, route, settings: RuleSettings::default() };
+    let rule = Rule {
+        host: HostPattern::Any,
+        path,
+        route,
+        settings: RuleSettings { unjudged: true, ..RuleSettings::default() },
+    };
     let world = World::start_with([east.address, west.address], |settings| {
-        settings.listeners[0].http = Some(mode(|mode, _| mode.rules = vec![rule.clone()]));
-        let options = crate::ListenerOptions { unjudged: vec![rule], ..Default::default() };
-        settings.options.insert(settings.listeners[0].address, options);
+        settings.listeners[0].http = Some(mode(|mode, _| mode.rules = vec![rule]));
     });
     world.publish(1, "east", OnSwitch::Drain).await;
     world.gateway().learn(&response_of_controller());

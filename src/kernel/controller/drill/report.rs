@@ -139,25 +139,6 @@ pub(crate) fn left_away(ledger: &Ledger) -> Vec<(GroupName, Reason)> {
 
 impl View {
     /// Returns the plan of a drill started at this moment, or `None` for an unknown group.
-    pub fn drill_plan(
-        &self,
-        group: &GroupName,
-        kind: DrillKind,
-        overrides: &BTreeSet<RuleName>,
-        stay_ms: u64,
-    ) -> Option<DrillPlan> {
-        self.plan_of(&DrillRequest {
-            group: group.clone(),
-            kind,
-            goal_ms: None,
-            stay_ms,
-            overrides: overrides.clone(),
-            fault: FaultRequest::default(),
-            reason: String::new(),
-        })
-    }
-
-    /// Like [`Self::drill_plan`], for a request that may also describe a fault.
     pub fn plan_of(&self, request: &DrillRequest) -> Option<DrillPlan> {
         let DrillRequest { ref group, kind, goal_ms, stay_ms, ref overrides, fault, .. } = *request;
         let fault = self.ledger.fault_of(group, kind, fault, goal_ms);

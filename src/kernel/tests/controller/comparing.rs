@@ -180,7 +180,18 @@ fn dry_runs_drills_and_approval_requests_warn_of_unproven_capacity() {
     assert_eq!(capacity.proven_milli, [(plane("east"), 200_000)].into());
     let warning = "west is untested at the load of shop: no load has been measured there; the recent peak plus a margin is 300 connections a second";
     assert_eq!(dry_run(&mut trio).warnings, [warning]);
-    let drill = |kind| trio.view(1).drill_plan(&group("shop"), kind, &BTreeSet::new(), 0).unwrap();
+    let drill = |kind| {
+        let request = DrillRequest {
+            group: group("shop"),
+            kind,
+            goal_ms: None,
+            stay_ms: 0,
+            overrides: BTreeSet::new(),
+            fault: Default::default(),
+            reason: String::new(),
+        };
+        trio.view(1).plan_of(&request).unwrap()
+    };
     assert_eq!(drill(biplane_kernel::drill::DrillKind::Switch).warnings, [warning]);
     assert_eq!(drill(biplane_kernel::drill::DrillKind::Controllers).warnings, [""; 0]);
 

@@ -11,7 +11,7 @@ use biplane_kernel::controller::RouteTable;
 use biplane_kernel::lease::{DatabaseEntry, HookKind, LeaseEntry};
 use biplane_model::{Address, DatabaseRole, DatabaseState, EngineKind, GroupName, ServiceName};
 
-use crate::config::{AgentFile, AgentSettings};
+use crate::config::AgentSettings;
 
 use super::{Database, mismatch};
 use crate::agent::hooks::HookRunner;
@@ -40,17 +40,6 @@ pub enum PreflightError {
 pub async fn preflight(
     settings: &AgentSettings,
 ) -> Result<Vec<(ServiceName, Vec<Finding>)>, PreflightError> {
-    preflight_file(&settings.clone().into()).await
-}
-
-/// Like [`preflight`], with all stores of each group.
-///
-/// # Errors
-/// Fails if the cluster's settings cannot be read with the agent's token.
-pub async fn preflight_file(
-    file: &AgentFile,
-) -> Result<Vec<(ServiceName, Vec<Finding>)>, PreflightError> {
-    let settings = &file.settings;
     let table: RouteTable =
         access::client(settings, LEASE_REPEATED)?.get_json("/v1/routes").await?;
     let hooks = Arc::new(HookRunner::unrecorded(Arc::new(settings.clone())));
@@ -60,22 +49,26 @@ pub async fn preflight_file(
         let is_new = !DatabaseFiles::new(&settings.data_dir, group).engine_dir().is_dir();
         let scratch = (is_new && own.engine.is_some()).then(Scratch::create).transpose()?;
         let directory = scratch.as_ref().map(|it| it.0.clone());
-        let Some(database) = Database::open(file, group, &hooks, directory) else { continue };
-        all.push((own.name.clone(), check(file, &database, table.leases.get(group)).await));
+        let Some(database) = Database::open(settings, group, &hooks, directory) else { continue };
+        all.push((own.name.clone(), check(settings, &database, table.leases.get(group)).await));
     }
     // The cluster file may have a database in a group for which `agent.toml` has plain hooks.
     for group in settings.groups.keys().filter(|group| !settings.databases.contains_key(*group)) {
         let Some(entry) = table.leases.get(group) else { continue };
-        if let (Some(cluster), Some(why)) = (&entry.database, mismatch(file, group, entry)) {
+        if let (Some(cluster), Some(why)) = (&entry.database, mismatch(settings, group, entry)) {
             all.push((cluster.name.clone(), vec![problem(&why)]));
         }
     }
     Ok(all)
 }
 
-async fn check(file: &AgentFile, database: &Database, entry: Option<&LeaseEntry>) -> Vec<Finding> {
-    let (settings, group) = (&file.settings, &database.group);
-    if let Some(why) = entry.and_then(|entry| mismatch(file, group, entry)) {
+async fn check(
+    settings: &AgentSettings,
+    database: &Database,
+    entry: Option<&LeaseEntry>,
+) -> Vec<Finding> {
+    let group = &database.group;
+    if let Some(why) = entry.and_then(|entry| mismatch(settings, group, entry)) {
         return vec![problem(&why)];
     }
     database.follow_entry(entry);

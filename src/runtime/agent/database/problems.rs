@@ -4,15 +4,14 @@ use biplane_database::EngineSettings;
 use biplane_kernel::lease::{LeaseEntry, Store};
 use biplane_model::{EngineKind, GroupName, MaxLoss, ServiceName};
 
-use crate::config::{AgentFile, StoreEngine};
+use crate::config::{AgentSettings, StoreEngine};
 
 /// Returns the disagreement about `group`, with advice, if there is one.
 pub(in crate::agent) fn mismatch(
-    file: &AgentFile,
+    settings: &AgentSettings,
     group: &GroupName,
     entry: &LeaseEntry,
 ) -> Option<String> {
-    let settings = &file.settings;
     let own = settings.databases.get(group);
     let engine = own.map(|it| it.engine.as_ref().map_or(EngineKind::Hooks, EngineSettings::kind));
     let Some(cluster) = entry.database.as_deref() else {
@@ -26,7 +25,7 @@ pub(in crate::agent) fn mismatch(
         EngineKind::Hooks => format!("write [groups.{group}] with the hooks `state` and `follow`"),
         _ => format!("write [databases.{name}] with engine = \"{wanted}\""),
     };
-    let stores = file.stores.get(group).map(Vec::as_slice).unwrap_or_default();
+    let stores = settings.stores.get(group).map(Vec::as_slice).unwrap_or_default();
     let can_wait = match stores.first().map(|it| &it.engine) {
         Some(StoreEngine::Hooks(hooks)) => !hooks.synchronous.is_empty(),
         _ => settings.groups.get(group).is_some_and(|hooks| !hooks.synchronous.is_empty()),

@@ -5,7 +5,7 @@ use std::path::Path;
 use std::process::{Child, Command, Stdio};
 use std::sync::mpsc::{Receiver, channel};
 
-use biplane::kernel::domain::legible::steers;
+use biplane_model::legible::steers;
 use serde_json::{Value, json};
 
 use super::{admin, client, quiet_world};

@@ -4,8 +4,8 @@
 //! Both are API roles. A viewer may only read, and a proposer may also request approval of a
 //! planned switchover.
 
-use biplane::edge::api::ROUTES;
-use biplane::edge::identity::api_client_tls;
+use biplane_api::ROUTES;
+use biplane_net::identity::api_client_tls;
 use serde_json::{Value, json};
 
 use super::{admin, quiet_world, token};

@@ -4,9 +4,9 @@
 use std::collections::BTreeSet;
 use std::time::{SystemTime, UNIX_EPOCH};
 
-use biplane::edge::api::client::ApiClient;
-use biplane::edge::identity::{certified_client_tls, token_hash};
-use biplane::kernel::domain::{AccessRole, PrincipalName, WallTime};
+use biplane_api::client::ApiClient;
+use biplane_model::{AccessRole, PrincipalName, WallTime};
+use biplane_net::identity::{certified_client_tls, token_hash};
 use serde_json::Value;
 
 use super::super::super::process::until;

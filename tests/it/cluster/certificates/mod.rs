@@ -13,7 +13,7 @@ use std::fs;
 use std::net::{SocketAddr, TcpStream};
 use std::sync::Arc;
 
-use biplane::edge::identity::{Authority, Issued, api_client_tls};
+use biplane_net::identity::{Authority, Issued, api_client_tls};
 use rustls::pki_types::pem::PemObject as _;
 use rustls::pki_types::{CertificateDer, ServerName};
 use rustls::{ClientConfig, ClientConnection, StreamOwned};

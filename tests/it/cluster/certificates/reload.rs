@@ -1,7 +1,7 @@
 //! Tests that each kind of process reloads valid certificate files, and keeps the old ones if the
 //! new ones are invalid.
 
-use biplane::edge::identity::Authority;
+use biplane_net::identity::Authority;
 use rustix::process::Signal;
 
 use super::super::super::process::until;

@@ -5,10 +5,10 @@ use std::io::{Read as _, Write as _};
 use std::sync::atomic::AtomicBool;
 use std::time::Duration;
 
-use biplane::edge::identity::{
+use biplane_model::{AccessRole, PrincipalName};
+use biplane_net::identity::{
     Authority, OwnCertificate, TlsFiles, Trust, api_client_tls, certified_client_tls,
 };
-use biplane::kernel::domain::{AccessRole, PrincipalName};
 use serde_json::Value;
 
 use super::super::super::process::{BIPLANE, Running, until};

@@ -4,7 +4,7 @@
 use std::io::{BufRead as _, BufReader, Read as _, Write as _};
 use std::net::{SocketAddr, TcpListener, TcpStream};
 
-use biplane::edge::identity::{CompanyFiles, sites_tls, token_hash};
+use biplane_net::identity::{CompanyFiles, sites_tls, token_hash};
 use rustls::{ServerConnection, StreamOwned};
 
 use super::super::super::process::{BIPLANE, until};

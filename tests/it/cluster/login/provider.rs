@@ -4,7 +4,7 @@ use std::fmt::Write as _;
 use std::path::PathBuf;
 use std::process::Command;
 
-use biplane::edge::identity::Authority;
+use biplane_net::identity::Authority;
 
 use crate::process::Running;
 use crate::world::{LIMIT, NODES, World};

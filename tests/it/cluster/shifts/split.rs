@@ -6,8 +6,8 @@ use std::process::Command;
 use std::sync::atomic::{AtomicBool, AtomicUsize, Ordering};
 use std::time::Duration;
 
-use biplane::edge::dns::ask_addresses;
 use biplane_harness::wait::block_on;
+use biplane_io::dns::ask_addresses;
 
 use crate::cluster::metrics::metrics;
 use crate::process::{Running, require_programs, until};

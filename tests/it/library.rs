@@ -1,5 +1,4 @@
-//! A program that was written against the library of ede3ff92. Never edit it: if it stops compiling,
-//! so do the programs of users.
+//! Uses the library as another program would: only by the names that `src/lib.rs` offers.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::Path;
@@ -12,10 +11,10 @@ use biplane::config::{
 };
 use biplane::edge::api::client::{ApiClient, ApiError, ApiResponse, ClientTimes};
 use biplane::edge::api::{
-    AcceptedBody, CertifyBody, ConfigBody, ConfigWish, DatabaseReportBody, DeviceLoginBody,
-    DrainBody, DrillBody, EvacuateBody, EventsBody, FinishBody, FreezeBody, InterveneBody, MoveBody,
-    NamesBody, NewToken, PartiesBody, Problem, ReasonBody, RegisterBody, RejoinBody, RenewBody,
-    ReplaceBody, ReturnBody, ShiftBody, StartedBody, SwitchBody,
+    AcceptedBody, CertifyBody, ConfigBody, ConfigWish, DeviceLoginBody, DrainBody, DrillBody,
+    EvacuateBody, EventsBody, FinishBody, FreezeBody, InterveneBody, MoveBody, NamesBody, NewToken,
+    PartiesBody, Problem, ProcessesBody, ReasonBody, RegisterBody, RejoinBody, RenewBody,
+    ReplaceBody, ReturnBody, ShiftBody, StoresReportBody, SwitchBody,
 };
 use biplane::edge::identity::api_client_tls;
 use biplane::kernel::controller::{
@@ -30,6 +29,8 @@ use biplane::kernel::lease::{Holder, Run};
 use biplane::sim::scenario::Scenario;
 use serde::Serialize;
 use serde::de::DeserializeOwned;
+
+use crate::world::World;
 
 fn shop() -> GroupName {
     GroupName::new("shop").unwrap()
@@ -49,16 +50,28 @@ fn holder() -> Holder {
 
 fn drill() -> DrillBody {
     DrillBody {
-        group: shop(), kind: DrillKind::Switch, goal_ms: None, stay_ms: Some(1_000),
-        overrides: BTreeSet::new(), percent: None, delay_ms: None, for_ms: None, dry_run: true,
+        group: shop(),
+        kind: DrillKind::Switch,
+        goal_ms: None,
+        stay_ms: Some(1_000),
+        overrides: BTreeSet::new(),
+        percent: None,
+        delay_ms: None,
+        for_ms: None,
+        dry_run: true,
         reason: reason(),
     }
 }
 
 fn switch(epoch: Option<Epoch>) -> SwitchBody {
     SwitchBody {
-        to: Some(west()), kind: SwitchKind::Planned, dry_run: false, epoch, accept_loss: None,
-        overrides: BTreeSet::new(), reason: reason(),
+        to: Some(west()),
+        kind: SwitchKind::Planned,
+        dry_run: false,
+        epoch,
+        accept_loss: None,
+        overrides: BTreeSet::new(),
+        reason: reason(),
     }
 }
 
@@ -69,61 +82,93 @@ fn sends<T: Serialize + DeserializeOwned>(body: T) {
     assert_eq!(serde_json::to_string(&read).unwrap(), sent);
 }
 
-pub(super) fn builds_every_request_body() {
+#[test]
+fn builds_every_request_body() {
     let text = || "cluster = 'x'".to_owned();
     sends(drill());
     sends(switch(None));
     sends(ShiftBody {
-        group: shop(), steps: Some(vec![10, 50]), bake_ms: None, answers: None,
-        admit_permille: None, trial: true, to_split: false, dry_run: true, reason: reason(),
+        group: shop(),
+        steps: Some(vec![10, 50]),
+        bake_ms: None,
+        answers: None,
+        admit_permille: None,
+        trial: true,
+        to_split: false,
+        dry_run: true,
+        reason: reason(),
     });
     sends(FreezeBody { on: true, reason: reason(), for_ms: Some(1_000), abort: false });
     sends(DrainBody { on: true, reason: reason(), for_ms: None });
-    sends(EvacuateBody { at_once: Some(2), dry_run: true, reason: reason() });
+    sends(EvacuateBody { at_once: Some(2), watch_ms: None, dry_run: true, reason: reason() });
     sends(InterveneBody { accept_loss: Some("any".to_owned()), reason: reason() });
     sends(CertifyBody { plane: west(), fence: Some(9), reason: reason() });
     sends(RejoinBody { fork: "f".to_owned(), reason: reason() });
     sends(ReasonBody { reason: reason() });
     sends(ConfigWish { text: text(), reason: reason(), dry_run: true });
-    sends(FinishBody { ruleset: 12, lost: BTreeSet::new() });
+    sends(FinishBody { ruleset: 15, lost: BTreeSet::new() });
     sends(MoveBody { version: 1, text: text(), member: MemberId(1), reason: reason() });
     sends(ReplaceBody {
-        version: 1, text: text(), hold: false, living: false, accept_site: false, reason: reason(),
+        version: 1,
+        text: text(),
+        hold: false,
+        living: false,
+        accept_site: false,
+        reason: reason(),
     });
     sends(NewToken {
-        name: PrincipalName::new("deploy").unwrap(), role: AccessRole::Operator,
-        groups: [shop()].into(), hash: "0".repeat(64), expires: None,
+        name: PrincipalName::new("deploy").unwrap(),
+        role: AccessRole::Operator,
+        groups: [shop()].into(),
+        teams: BTreeSet::new(),
+        hash: "0".repeat(64),
+        expires: None,
     });
     sends(NamesBody { revision: 3, table: None });
     sends(RegisterBody {
-        holder: holder(), host: HostName::new("db-1").unwrap(), planes: [west()].into(),
-        groups: [shop()].into(), after: BTreeSet::new(), gateway: false,
+        holder: holder(),
+        host: HostName::new("db-1").unwrap(),
+        planes: [west()].into(),
+        groups: [shop()].into(),
+        after: BTreeSet::new(),
+        gateway: false,
     });
     sends(RenewBody { renewals: Vec::new() });
-    sends(StartedBody { holder: holder(), acts: BTreeMap::new(), unwell: BTreeMap::new() });
+    sends(ProcessesBody {
+        holder: holder(),
+        processes: BTreeMap::new(),
+        acts: BTreeMap::new(),
+        unwell: BTreeMap::new(),
+    });
     sends(ReturnBody {
-        holder: holder(), fences: [(shop(), 9)].into(), after: BTreeSet::new(),
+        holder: holder(),
+        fences: [(shop(), 9)].into(),
+        after: BTreeSet::new(),
         resigns: BTreeSet::new(),
     });
     let report = r#"{"seq": 1, "plane": "west", "state": {"role": "standby"}}"#;
     let report = serde_json::from_str(report).unwrap();
-    sends(DatabaseReportBody { holder: holder(), group: shop(), report });
+    sends(StoresReportBody { holder: holder(), group: shop(), report, stores: BTreeMap::new() });
     assert_eq!(DeviceLoginBody { device_code: "c".to_owned() }.device_code, "c");
 }
 
-pub(super) fn simulates_a_lost_plane() {
+#[test]
+fn simulates_a_lost_plane() {
     let text = "seed 1\nat 10s plane east dead\nrun 40s\nmust hold shop on west\n";
     assert!(Scenario::parse(text).unwrap().run(false).passed());
 }
 
-pub(super) fn parses_every_kind_of_file() {
+#[test]
+fn parses_every_kind_of_file() {
     let example = |name: &str| {
         let path = Path::new(env!("CARGO_MANIFEST_DIR")).join("config").join(name);
         text_of(name, std::fs::read(path).unwrap()).unwrap()
     };
     let file = Path::new("/etc/biplane/example.toml");
     let Checked { cluster, warnings, .. } = parse_cluster("c", &example("cluster.toml")).unwrap();
-    assert!(warnings.is_empty() && cluster.members.len() == 3 && cluster.groups.contains_key("shop"));
+    assert!(
+        warnings.is_empty() && cluster.members.len() == 3 && cluster.groups.contains_key("shop")
+    );
     assert!(parse_node(file, &example("node.toml")).unwrap().data_dir.is_absolute());
     assert!(parse_observer(file, &example("observer.toml")).unwrap().data_dir.is_absolute());
     assert!(!parse_gateway(file, &example("gateway.toml")).unwrap().controllers.is_empty());
@@ -133,21 +178,38 @@ pub(super) fn parses_every_kind_of_file() {
     assert!(faults.list().iter().any(|fault| fault.path == "clustre" && !fault.what.is_empty()));
 }
 
+#[test]
+fn new_request_bodies_are_those_of_a_client_that_names_only_the_group() {
+    let json = r#"{"group": "shop"}"#;
+    assert_eq!(DrillBody::new(shop()), serde_json::from_str(json).unwrap());
+    assert_eq!(ShiftBody::new(shop()), serde_json::from_str(json).unwrap());
+}
+
+#[test]
+fn operates_a_cluster() {
+    let world = World::steady();
+    tokio::runtime::Runtime::new().unwrap().block_on(operate(&world.cluster_dir()));
+}
+
 /// Reads the documents of the cluster whose `client.toml` is in `dir`, and moves `shop` to west.
-pub(super) async fn operates_a_cluster(dir: &Path) {
+async fn operate(dir: &Path) {
     let file = dir.join("client.toml");
     let settings = parse_client(&file, &std::fs::read_to_string(&file).unwrap()).unwrap();
     let Credential::Token(token) = &settings.credential else { panic!("init writes a token") };
     let token = std::fs::read_to_string(token).unwrap().trim().to_owned();
     let seconds = Duration::from_secs;
     let times = ClientTimes {
-        connect: seconds(5), answer: seconds(20), silence: seconds(20), backoff_min: seconds(1),
+        connect: seconds(5),
+        answer: seconds(20),
+        silence: seconds(20),
+        backoff_min: seconds(1),
         backoff_max: seconds(2),
     };
     let tls = api_client_tls(&settings.ca).unwrap();
     let client = Arc::new(ApiClient::new(settings.controllers, Some(tls), token).with_times(times));
 
-    let ApiResponse { status: code, body: status, .. } = client.get::<Status>("/v1/status").await.unwrap();
+    let ApiResponse { status: code, body: status, .. } =
+        client.get::<Status>("/v1/status").await.unwrap();
     assert!(code == 200 && status.quorum && status.members.iter().any(|it| it.role == "leader"));
     let GroupStatus { name, plane, epoch, services, .. } = &status.groups[0];
     assert!(*name == shop() && *plane != west() && services[0].planes.contains_key(plane));
