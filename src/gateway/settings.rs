@@ -1,6 +1,6 @@
 //! The gateway's settings and start-up errors.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeSet;
 use std::io;
 use std::net::{Ipv4Addr, SocketAddr};
 use std::path::PathBuf;
@@ -11,7 +11,7 @@ use biplane_model::{GatewayName, Incarnation, ProxyProtocol, RouteEntry, Service
 use biplane_net::acme::AccountKey;
 
 use super::access_log::AccessLogTarget;
-use super::http::{HttpMode, ListenerFiles, Rule};
+use super::http::HttpMode;
 use super::in_flight::{InFlight, LimitSettings, Priority};
 use super::limits;
 

@@ -221,7 +221,7 @@ async fn until_over(
 }
 
 fn plan_words(plan: &EvacuationPlan) -> String {
-    let EvacuationPlan { plane, leave, stay, obstacles, warnings } = plan;
+    let EvacuationPlan { plane, leave, stay, obstacles, warnings, .. } = plan;
     let mut text = format!(
         "{plane} would be excluded as a target, and {} of {} groups would leave it\n",
         leave.len(),

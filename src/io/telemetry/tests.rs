@@ -133,7 +133,7 @@ fn status(groups: usize) -> Status {
 }
 
 fn record_status(status: &Status) {
-    StatusGauges::default().record(status, &FurtherGroups::default());
+    StatusGauges::default().record(status, &Default::default());
 }
 
 #[test]

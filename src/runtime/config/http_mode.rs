@@ -255,7 +255,7 @@ mod tests {
         let text = "name = 'g'\ncontrollers = ['192.0.2.1:7400']\nca = 'ca'\ntoken = 't'\n\
                     [[listen]]\naddress = '192.0.2.9:80'\nroute = 'web'\nmode = 'http'\n\
                     rules = [{ path = '/a', route = 'web' }, { path = '/b', route = 'web', judge = false }]";
-        let file = super::super::parse_gateway(Path::new("gateway.toml"), text);
+        let file = parse_gateway(Path::new("gateway.toml"), text);
         let rules = file
             .expect("it is whole")
             .listen

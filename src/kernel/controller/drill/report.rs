@@ -1,16 +1,16 @@
 //! Drill plans, reports and alarm texts for operators. The ledger itself advances the drills.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use biplane_model::{
-    DrillId, GroupName, PlaneName, Reason, Reasons, RuleName, SwitchoverId, Verdict, reasons,
+    DrillId, GroupName, PlaneName, Reason, Reasons, SwitchoverId, Verdict, reasons,
 };
 use serde::{Deserialize, Serialize};
 
 use crate::controller::switchover::plan::waking_warning;
 use crate::controller::{Context, DrillRequest, SwitchoverRecord, View};
-use crate::drill::{Drill, DrillKind, FaultRequest, State};
+use crate::drill::{Drill, DrillKind, State};
 use crate::ledger::{Group, Ledger, Mode, awaited_row};
 use crate::switchover::Switchover;
 
