@@ -46,17 +46,17 @@ pub fn read_text(path: &Path) -> Result<String, ReadError> {
     // One byte more than the limit shows that a file is too long.
     let read = File::open(path).and_then(|file| file.take(FILE.max + 1).read_to_end(&mut bytes));
     read.map_err(|error| ReadError::io(path, &error))?;
-    text_of(&path.display().to_string(), &bytes).map_err(ReadError::Invalid)
+    text_of(&path.display().to_string(), bytes).map_err(ReadError::Invalid)
 }
 
 /// Decodes a file. `file` names it in errors. What is not text is reported with its line.
-pub fn text_of(file: &str, bytes: &[u8]) -> Result<String, Faults> {
+pub fn text_of(file: &str, bytes: Vec<u8>) -> Result<String, Faults> {
     if bytes.len() as u64 > FILE.max {
         let what = format!("the file is longer than {} MiB", FILE.max >> 20);
         return Err(of_file(file, "", 0, what, "check that this is a configuration file"));
     }
-    decode(bytes).map_err(|_| {
-        let text = decode_lossy(bytes);
+    decode(&bytes).map_err(|_| {
+        let text = decode_lossy(&bytes);
         let at = text.find([char::REPLACEMENT_CHARACTER, '\0']).unwrap_or(0);
         of_file(file, &text, at, "this is not UTF-8 text".to_owned(), "save the file as UTF-8")
     })
@@ -73,17 +73,17 @@ mod tests {
 
     #[test]
     fn invalid_utf8_is_reported_with_its_line() {
-        let shown = text_of("f", b"a = 1\nb = \"\xff\xfe\"\nc").unwrap_err().to_string();
+        let shown = text_of("f", b"a = 1\nb = \"\xff\xfe\"\nc".to_vec()).unwrap_err().to_string();
         assert!(shown.starts_with("f:2:6: this is not UTF-8 text\n 2 | b = \"\u{fffd}"), "{shown}");
         assert!(shown.contains("\n   |      ^\n   = save the file as UTF-8\n"), "{shown}");
-        assert!(text_of("f", &[0xff]).unwrap_err().to_string().starts_with("f:1:1: "));
+        assert!(text_of("f", vec![0xff]).unwrap_err().to_string().starts_with("f:1:1: "));
     }
 
     #[test]
     fn file_over_the_size_limit_is_rejected() {
         let most = usize::try_from(FILE.max).unwrap();
-        assert_eq!(text_of("f", &vec![b'#'; most]).unwrap().len(), most);
-        let refused = text_of("f", &vec![b'#'; most + 1]).unwrap_err().to_string();
+        assert_eq!(text_of("f", vec![b'#'; most]).unwrap().len(), most);
+        let refused = text_of("f", vec![b'#'; most + 1]).unwrap_err().to_string();
         assert!(refused.contains("longer than 32 MiB"), "{refused}");
     }
 }

@@ -129,7 +129,7 @@ fn parse_observed(
     wanted: &Wanted,
     stores_epoch: bool,
 ) -> Result<Observed, Failure> {
-    let object: Result<serde_json::Map<_, _>, _> = serde_json::from_str(answer.text);
+    let object: Result<serde_json::Map<_, _>, _> = serde_json::from_str(&answer.text);
     let shown = object.and_then(|object| serde_json::from_value::<ObserveResponse>(object.into()));
     let shown = shown.map_err(|error| {
         let error = detail(&answer.sent.hide(error.to_string()));

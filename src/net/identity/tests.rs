@@ -274,7 +274,7 @@ fn only_latest_expiring_authority_of_bundle_is_watched() {
 fn tokens_file_may_have_bom_and_reports_overridden_lines() {
     let hash = token_hash("bp_a");
     let file = tempfile::NamedTempFile::new().unwrap();
-    std::fs::write(&file, format!("\u{feff}ann admin {hash}\r\nbob viewer {hash}\r\n")).unwrap();
+    fs::write(&file, format!("\u{feff}ann admin {hash}\r\nbob viewer {hash}\r\n")).unwrap();
     let tokens = Tokens::load(file.path()).unwrap();
     assert_eq!(tokens.overridden(), [&PrincipalName::new("ann").unwrap()]);
     assert_eq!(tokens.check("bp_a", WallTime(0)).unwrap().name.as_str(), "bob");

@@ -524,7 +524,7 @@ async fn accept_takeover_request(
 fn read_settings(file: &Path) -> Result<GatewaySettings, Rejection> {
     let name = file.display().to_string();
     let bytes = std::fs::read(file).map_err(|error| format!("{name}: {error}"))?;
-    text_of(&name, &bytes).and_then(|text| parse_gateway(file, &text)).map_err(|faults| {
+    text_of(&name, bytes).and_then(|text| parse_gateway(file, &text)).map_err(|faults| {
         let line = faults.list().first().map_or(1, |fault| faults.position(fault).line);
         let alarm =
             format!("line {line} of {name} is not valid: `biplane config check {name}` shows why");

@@ -188,7 +188,7 @@ fn read_settings(file: &Path) -> Result<NodeSettings, String> {
     let name = file.display().to_string();
     let bytes = std::fs::read(file).map_err(|error| format!("{name}: {error}"))?;
     // Drop the parse errors. They quote lines of the file, which must not appear in an alarm.
-    let settings = text_of(&name, &bytes).and_then(|text| parse_node(file, &text));
+    let settings = text_of(&name, bytes).and_then(|text| parse_node(file, &text));
     settings.map_err(|_| format!("{name} is not valid: `biplane config check {name}` shows why"))
 }
 
