@@ -69,9 +69,9 @@ def through_dns(member):
 class Lab(Cluster):
     """A context manager. Its directory, with the log of each process, stays after a failure."""
 
-    def __init__(self, binary):
+    def __init__(self, binary, cluster_file=None):
         processes = Processes(Path(tempfile.mkdtemp(prefix="biplane-upgrade-")))
-        super().__init__(processes, binary, (HERE / "cluster.toml").read_text())
+        super().__init__(processes, binary, cluster_file or (HERE / "cluster.toml").read_text())
         self.web = [Service(plane, WEB_PORT) for plane in PLANES]
         self.mail = {plane: Service(plane, MAIL_PORT) for plane in PLANES}
         for name, port in GATEWAYS.items():
@@ -113,6 +113,13 @@ class Lab(Cluster):
         for name in names:
             code = self.processes.wait(name, 30)
             require(code == 0 or by == signal.SIGKILL, f"{name} ended with {code}")
+
+    def adopt(self, restored):
+        """Puts the controllers that a restore has written in the place of the stopped ones."""
+        for member in API:
+            (self.dir / member).rename(self.dir / f"{member}.before")
+            (restored / member).rename(self.dir / member)
+        (restored / "cluster.toml").replace(self.dir / "cluster.toml")
 
     def api(self, path, member="a", body=None):
         with self.connect("127.0.0.1", API[member]) as connection:
