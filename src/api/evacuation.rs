@@ -7,8 +7,8 @@ use axum::extract::State;
 use axum::http::StatusCode;
 use axum::response::Response;
 use biplane_kernel::controller::{Action, View};
+use biplane_kernel::ledger::RefusalReason;
 use biplane_kernel::ledger::limits::{EVACUATION_WATCH, EVACUATION_WATCH_MAX};
-use biplane_kernel::ledger::{RefusalReason, STANDBY_SINCE};
 use biplane_kernel::switchover::Kind;
 use biplane_model::{EvacuationId, GroupName, PlaneName, whole_ms};
 use serde::{Deserialize, Serialize};
@@ -16,7 +16,7 @@ use serde::{Deserialize, Serialize};
 use super::ApiState;
 use super::alarm::ReasonBody;
 use super::caller::Caller;
-use super::command::{accepted_at, command, local_view, plane_name, rendered};
+use super::command::{accepted_at, command, plane_name, rendered};
 use super::extract::{Named, Payload, reason, within};
 use super::limits::BODY_BYTES;
 use super::move_order::MoveOrder;
@@ -121,10 +121,9 @@ pub(super) async fn begin(
         let view = confirmed(&state, principal.name.to_string(), Action::Read).await?;
         return rendered(StatusCode::OK, &plan(&view, plane)?);
     }
-    let can_watch = local_view(&state).is_ok_and(|view| view.ledger.ruleset() >= STANDBY_SINCE);
-    let action = match watch_ms.or_else(|| can_watch.then(|| whole_ms(EVACUATION_WATCH))) {
-        None | Some(0) => Action::Evacuate { plane, at_once, reason },
-        Some(watch_ms) => Action::EvacuateWatching { plane, at_once, watch_ms, reason },
+    let action = match watch_ms.unwrap_or_else(|| whole_ms(EVACUATION_WATCH)) {
+        0 => Action::Evacuate { plane, at_once, reason },
+        watch_ms => Action::EvacuateWatching { plane, at_once, watch_ms, reason },
     };
     command(&state, &principal, action).await
 }

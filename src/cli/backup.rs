@@ -91,12 +91,9 @@ pub(super) async fn save(reach: &Reach, file: &Path, stale: bool) -> Result<Back
 async fn fetch(reach: &Reach, stale: bool) -> Result<(Backup, Vec<u8>), Failure> {
     let path = if stale { "/v1/backup?stale=true" } else { "/v1/backup" };
     let bytes = reach.client.get_bytes(path).await.map_err(|error| match error.status() {
-        Some(404) => Failure::failed(
-            "the controller that answered runs a version without backups",
-            "upgrade the controllers; `controllers` in client.toml may also name only upgraded ones",
-        ),
         Some(503) if !stale => Failure {
-            next: "bring the quorum back, or add --stale for the state that one controller knows".to_owned(),
+            next: "bring the quorum back, or add --stale for the state that one controller knows"
+                .to_owned(),
             ..error.into()
         },
         _ => error.into(),

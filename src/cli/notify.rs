@@ -179,7 +179,6 @@ fn advice(name: &NotifyName) -> String {
 /// Asks every controller of the active configuration. Fails if none of them ran the test.
 async fn ask_all(reach: &Reach, name: &NotifyName) -> Result<Tested, Untested> {
     let (config, _) = reach.read::<ConfigBody>("/v1/config", false).await?;
-    // Older controllers do not store the text, and lack the route for the test too.
     let text = text_of(config).map_err(Untested::NoAccess)?;
     let cluster = parse_cluster("the active configuration", &text).map_err(Failure::from)?.cluster;
     let notify = receiver(&cluster, name, "the active configuration")?;
@@ -274,7 +273,7 @@ fn word(format: &Format) -> &'static str {
 }
 
 /// Returns what each controller found when it last checked whether it can reach the receivers.
-/// Empty if the request fails, as it does with an older version.
+/// Empty if the request fails.
 async fn statuses(reach: &Reach) -> Vec<ReceiverStatus> {
     reach.client.get_json("/v1/receivers").await.unwrap_or_default()
 }

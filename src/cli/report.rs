@@ -197,7 +197,7 @@ async fn find(reach: &Reach, which: &str) -> Result<Record, ApiError> {
         Ok(record) => record.id.parse::<SwitchoverId>().ok().map(|id| id.index),
         Err(error) => (error.status() == Some(404)).then_some(0),
     };
-    // Errors are ignored, because older controllers do not have the outages endpoint.
+    // The request for the last outage fails if there was none.
     if let Some(index) = decided_in
         && let Ok(outage) = outage().await
         && (outage.id.index > index || switchover.as_ref().is_ok_and(|it| returns_in(it, &outage)))

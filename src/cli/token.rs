@@ -117,8 +117,8 @@ pub(super) fn run(command: TokenCommand, context: &Context) -> Result<Exit, Fail
     Ok(Exit::Done)
 }
 
-/// Returns the cluster time, because this host's clock may be wrong. Falls back to that clock for
-/// older controllers, which do not report the time.
+/// Returns the cluster time, because this host's clock may be wrong. Falls back to that clock if
+/// no controller tells the time.
 pub(crate) fn cluster_time(reach: &Reach) -> Result<WallTime, Failure> {
     let caller = block_on(reach.client.get_json::<Whoami>("/v1/whoami"))?;
     Ok(caller.ok().and_then(|caller| caller.now).unwrap_or_else(|| Clock.wall()))

@@ -2,7 +2,6 @@
 
 use std::collections::BTreeMap;
 use std::hash::{BuildHasher as _, RandomState};
-use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError, RwLock};
 
 use biplane_kernel::controller::GatewayReport;
@@ -50,8 +49,6 @@ impl GroupRecord {
 #[derive(Debug, Default)]
 pub(super) struct Records {
     groups: RwLock<BTreeMap<GroupName, Arc<GroupRecord>>>,
-    /// Whether the controllers have said that they accept `served` in a report.
-    pub(super) is_served_accepted: AtomicBool,
 }
 
 /// Which epoch's traffic a report has for a group whose route has just changed.
@@ -113,9 +110,7 @@ impl Records {
         served.sort_by_key(|(_, it)| it.totals.plane.failed == 0);
         report.traffic.extend(traffic.into_iter().take(limits::COUNTED_GROUPS));
         report.users.extend(users.into_iter().take(limits::COUNTED_GROUPS));
-        if self.is_served_accepted.load(Ordering::Relaxed) {
-            report.served.extend(served.into_iter().take(limits::COUNTED_GROUPS));
-        }
+        report.served.extend(served.into_iter().take(limits::COUNTED_GROUPS));
     }
 
     /// Returns the usual answers of the busiest routes of these groups, which share the room equally.

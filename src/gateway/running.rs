@@ -336,7 +336,6 @@ impl Gateway {
 
     /// Takes over what other gateways have learned, and checks the pages that their users fail to get.
     pub fn learn(&self, checks: &CarrierChecks) {
-        self.shared.records.is_served_accepted.store(checks.accepts_served, Ordering::Relaxed);
         for (name, planes) in &checks.routes {
             let paths = planes.values().filter_map(|check| Some(check.http.as_ref()?.path.clone()));
             if let Some(route) = self.shared.route(name) {

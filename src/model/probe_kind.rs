@@ -4,12 +4,6 @@ use serde::{Deserialize, Serialize};
 
 use super::{Decimal, PlaneName, RequestFields};
 
-/// First ruleset that supports custom CAs, request headers, the choice of HTTP version and several
-/// status ranges in health checks.
-const FIELDS_SINCE: u32 = 8;
-/// First ruleset with other kinds of probes than `tcp` and `http`.
-const KINDS_SINCE: u32 = 3;
-
 /// The request and expected response of an HTTP probe.
 #[derive(Clone, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 pub struct HttpProbe {
@@ -258,39 +252,6 @@ impl ProbeKind {
         !matches!(self, Self::Dns(_) | Self::Exec(_))
     }
 
-    /// Returns the lowest ruleset under which controllers can read this probe from the log. The
-    /// patterns name every field, so that a new one must state its ruleset.
-    pub fn needs_ruleset(&self) -> u32 {
-        match self {
-            Self::Tcp => 1,
-            Self::Http(HttpProbe {
-                path: _,
-                host: _,
-                tls: _,
-                tls_verify: _,
-                status: _,
-                body_contains: _,
-                header: _,
-                also,
-                http2,
-                ca,
-                fields,
-            }) => {
-                let has_more = !also.is_empty() || http2.is_some();
-                if has_more { FIELDS_SINCE } else { ruleset_of_request(1, ca, fields.as_deref()) }
-            }
-            Self::Tls(TlsProbe { host: _, tls_verify: _, days: _, ca }) => {
-                ruleset_of_request(KINDS_SINCE, ca, None)
-            }
-            Self::Grpc(GrpcProbe { service: _, host: _, tls: _, tls_verify: _, ca, fields }) => {
-                ruleset_of_request(KINDS_SINCE, ca, fields.as_deref())
-            }
-            Self::Prometheus(query) => query.needs_ruleset(),
-            Self::Dns(DnsProbe { name: _, record: _, contains: _ })
-            | Self::Exec(ExecProbe { program: _, args: _ }) => KINDS_SINCE,
-        }
-    }
-
     /// Returns the trusted CAs in the format of [`HttpProbe::ca`]. Empty if the probe uses the
     /// system CAs or needs none.
     pub fn ca(&self) -> &str {
@@ -311,33 +272,6 @@ impl ProbeKind {
             Self::Prometheus(query) => query.fields.as_deref(),
             Self::Tcp | Self::Tls(_) | Self::Dns(_) | Self::Exec(_) => None,
         }
-    }
-}
-
-impl PrometheusProbe {
-    /// As [`ProbeKind::needs_ruleset`].
-    pub fn needs_ruleset(&self) -> u32 {
-        let Self {
-            query: _,
-            above: _,
-            below: _,
-            path: _,
-            host: _,
-            tls: _,
-            tls_verify: _,
-            ca,
-            fields,
-        } = self;
-        ruleset_of_request(KINDS_SINCE, ca, fields.as_deref())
-    }
-}
-
-/// Returns the ruleset of a probe whose kind exists since `kind`, with these authorities and headers.
-const fn ruleset_of_request(kind: u32, ca: &str, fields: Option<&RequestFields>) -> u32 {
-    match fields {
-        Some(RequestFields { headers: _, basic_auth: _ }) => FIELDS_SINCE,
-        None if ca.is_empty() => kind,
-        None => FIELDS_SINCE,
     }
 }
 
@@ -393,11 +327,10 @@ mod tests {
     }
 
     #[test]
-    fn newer_http_options_are_omitted_when_unset_and_need_ruleset_8() {
+    fn newer_http_options_are_omitted_when_unset() {
         let plain = HttpProbe { path: "/".to_owned(), status: (200, 299), ..HttpProbe::default() };
         let json = r#"{"http":{"path":"/","tls":false,"tls_verify":false,"status":[200,299]}}"#;
         assert_eq!(serde_json::to_string(&ProbeKind::Http(plain.clone())).expect("writes"), json);
-        assert_eq!(ProbeKind::Http(plain.clone()).needs_ruleset(), 1);
         let token = FieldValue::File { file: "/s/t".to_owned(), prefix: "Bearer ".to_owned() };
         let tenant = FieldValue::Text("shop".to_owned());
         let auth = BasicAuth { user: "probe".to_owned(), password_file: "/s/p".to_owned() };
@@ -417,7 +350,6 @@ mod tests {
             HttpProbe { fields: Some(Box::new(fields)), ..plain },
         ] {
             let kind = ProbeKind::Http(newer);
-            assert_eq!(kind.needs_ruleset(), 8);
             let json = serde_json::to_string(&kind).expect("writes");
             assert_eq!(serde_json::from_str::<ProbeKind>(&json).expect("reads"), kind);
         }

@@ -3,9 +3,6 @@
 use super::action::ProcessSelector;
 use super::queue::Micros;
 
-/// The newest ruleset of the simulated old version, which is the first release.
-pub const OLD_RULESET: u32 = 7;
-
 /// One step of a restore or of an upgrade.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum LifecycleAction {

@@ -175,7 +175,6 @@ impl Plan {
         }
         if themed {
             plan.draw_on_top(seed, theme);
-            plan.configure_after_upgrade();
         }
         plan
     }

@@ -271,7 +271,8 @@ fn restarts(cluster: &mut Cluster, scratch: &KeptOnFailure) {
         let began = Instant::now();
         cluster.start_node(node);
         until(WAIT_LIMIT, || {
-            Ok(block_on(ask_serial(cluster.dns(node), ZONE, Duration::from_secs(1)))?)
+            block_on(ask_serial(cluster.dns(node), ZONE, Duration::from_secs(1)))
+                .map_err(|error| error.to_string())
         });
         answers.push(began.elapsed());
         ready(cluster, node);

@@ -94,7 +94,8 @@ fn all_moved(cluster: &Cluster, node: usize, groups: usize) {
     for group in 0..groups {
         until(WAIT_LIMIT, || {
             let (server, name) = (cluster.dns(node), Cluster::name(group));
-            let output = block_on(ask_addresses(server, &name, Duration::from_secs(1)))?;
+            let output = block_on(ask_addresses(server, &name, Duration::from_secs(1)))
+                .map_err(|error| error.to_string())?;
             if output == west {
                 return Ok(());
             }

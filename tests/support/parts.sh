@@ -9,7 +9,7 @@ biplane=$built/biplane
 cargo_options=(--profile "$profile" --locked)
 ((level < ALL)) || cargo_options+=(--features biplane-api/schemas)
 # CI upgrades from this commit.
-last_release=9c50c772
+last_release=18fb335a
 # Links to the test programs. They run without cargo, which would wait for its lock.
 export BIPLANE_PROGRAMS=$logs/programs
 
@@ -272,10 +272,7 @@ part shrink $CAMPAIGNS compute build-campaigns "$built/examples/mutants" --shrin
 part digests $CAMPAIGNS cargo '' tests/campaign digests
 
 # A full round fails unless the cluster answers 500 requests a second.
-for commit in 6d0a95c 1e29183 ede3ff92; do
-    part "build-$commit" $CAMPAIGNS cargo build tests/campaigns/upgrade/build-released $commit
-    part "upgrade-$commit" $CAMPAIGNS alone "build-$commit tools" upgrade_from $commit 1
-done
+part long-upgrade $CAMPAIGNS alone 'build-released tools' upgrade_from $last_release 1
 part all-databases $CAMPAIGNS timed 'build tools' tests/campaign databases scenarios --engine={postgresql,mysql,patroni} --binary "$biplane"
 for version in postgresql-18 mysql-8.4; do
     part "random-$version" $CAMPAIGNS timed 'build tools' random_rounds_of $version

@@ -25,7 +25,7 @@ use std::sync::Arc;
 use axum::extract::State;
 use axum::response::Response;
 use biplane_kernel::controller::Action;
-use biplane_kernel::ledger::{PERSONS_SINCE, TEAMS_SINCE, TokenChange};
+use biplane_kernel::ledger::TokenChange;
 use biplane_model::{MemberName, PersonId, Principal};
 use biplane_net::identity::{Current, OwnCertificate};
 use biplane_net::outbound::Outbound;
@@ -118,16 +118,7 @@ async fn ready(state: &ApiState) -> Result<&SingleSignOn, Problem> {
     let sso = state.sso.as_deref();
     let sso = sso.ok_or_else(|| Problem::new(ProblemKind::NotFound, NOT_SET_UP, next))?;
     wait_for_local_state(state).await?;
-    let ruleset = state.backend.view().borrow().as_ref().map_or(0, |view| view.ledger.ruleset());
-    if ruleset >= PERSONS_SINCE {
-        return Ok(sso);
-    }
-    // An older ruleset would count a person's token and login as two people.
-    Err(Problem::new(
-        ProblemKind::Unavailable,
-        format!("the cluster uses ruleset {ruleset}, and single sign-on needs {PERSONS_SINCE}"),
-        "use a token until `biplane upgrade finish` has run",
-    ))
+    Ok(sso)
 }
 
 /// Gives an authenticated account its role and a ticket.
@@ -143,15 +134,6 @@ fn issue(state: &ApiState, sso: &SingleSignOn, account: &Account) -> Result<Tick
     })?;
     let view = state.backend.view().borrow().clone();
     let view = view.ok_or_else(|| internal("a login began without a state"))?;
-    // An older controller would take the ticket for all groups.
-    if !teams.is_empty() && view.ledger.ruleset() < TEAMS_SINCE {
-        let why = format!(
-            "the cluster uses ruleset {}, and teams need {TEAMS_SINCE}",
-            view.ledger.ruleset()
-        );
-        let next = "use a token until `biplane upgrade finish` has run";
-        return Err(Problem::new(ProblemKind::Unavailable, why, next));
-    }
     let now = state.backend.wall();
     tracing::info!(%name, %role, ?subject, email = ?account.text("email"), "single sign-on login");
     Ok(Ticket {

@@ -39,10 +39,6 @@ impl Survey {
             }
         }
         match last.filter(|_| survey.silent.len() == clients.len()) {
-            Some(error) if error.status() == Some(404) => Err(Failure::failed(
-                "the controllers run a version that does not report certificates",
-                "upgrade them first",
-            )),
             Some(error) => Err(error.into()),
             None => Ok(survey),
         }

@@ -1,7 +1,6 @@
 //! Fetches the summary that the console shows too.
 
-use biplane_api::summary::{Facts, Scope, Summary};
-use biplane_kernel::controller::Overview;
+use biplane_api::summary::{Scope, Summary};
 use biplane_model::GroupName;
 use serde::Deserialize as _;
 use serde_json::Value;
@@ -24,16 +23,8 @@ pub(crate) fn fetch(reach: &Reach, scope: Scope<'_>, stale: bool) -> Option<Summ
         Scope::Group(group) => format!("/v1/overview?search={group}"),
     };
     let read = async {
-        let (body, refused) = reach.read::<Value>(&path, stale).await.ok()?;
-        if let Ok(summary) = Summary::deserialize(&body["summary"]) {
-            return Some(summary);
-        }
-        // An older controller sends no summary.
-        let overview = Overview::deserialize(&body).ok()?;
-        let stale = stale || refused.is_some();
-        let (alarms, _) = reach.read("/v1/alarms", stale).await.ok()?;
-        let (asks, _) = reach.read::<Vec<_>>("/v1/asks", stale).await.ok()?;
-        Some(Summary::of(&Facts::new(&overview, alarms, scope).with_asks(&asks)))
+        let (body, _) = reach.read::<Value>(&path, stale).await.ok()?;
+        Summary::deserialize(&body["summary"]).ok()
     };
     block_on(read).ok()?
 }

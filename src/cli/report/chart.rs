@@ -42,7 +42,7 @@ const MEDIAN: Panel = Panel {
 };
 
 /// Returns the section with the chart of an event. `ended` is `None` if the event is not over. The
-/// section is empty if the controller has no chart of the group, as older versions do not.
+/// section is empty if the controller has no chart of the group.
 pub(crate) fn around(
     reach: &Reach,
     group: &str,

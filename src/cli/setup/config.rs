@@ -236,10 +236,10 @@ async fn apply_to(
     for doubt in doubts.faults.iter().chain(&doubts.dns_changes).chain(&doubts.untried) {
         eprint_line(paragraph(&format!("warning: {doubt}")).trim_end());
     }
-    let removals = removals(&plan);
+    let removals = plan.removals.as_deref().unwrap_or_default();
     let RemovalArgs { no_removals, allow_removal } = args.removals;
     let no_removals = no_removals || !allow_removal.is_empty();
-    let refused = unallowed(&removals, &allow_removal, before.as_ref());
+    let refused = unallowed(removals, &allow_removal, before.as_ref());
     let subjects: Vec<Subject> = refused.removals.iter().filter_map(|it| Subject::of(it)).collect();
     let groups: Vec<&str> = subjects.iter().filter_map(Subject::group).collect();
     if let Some(failure) =
@@ -339,18 +339,6 @@ async fn confirm() -> Result<(), Failure> {
             START_FROM_ACTIVE,
         )),
     }
-}
-
-/// Returns what the new configuration would remove. If an older controller does not report this,
-/// returns the tables that the plan's changes delete.
-fn removals(plan: &ConfigPlan) -> Vec<String> {
-    if let Some(removals) = &plan.removals {
-        return removals.clone();
-    }
-    let removed = |it: &&Change| it.is.is_none() && it.was.as_ref().is_some_and(Value::is_object);
-    let tables = plan.changes.iter().filter(removed).map(|change| change.path.clone());
-    let unlisted = plan.all > plan.changes.len();
-    tables.chain(unlisted.then(|| "whatever the unlisted changes remove".to_owned())).collect()
 }
 
 /// Formats a sentence in lines that fit a terminal.
@@ -486,16 +474,6 @@ mod tests {
         let all = changes.len();
         let (removals, notes) = (None, Vec::new());
         ConfigPlan { version: 3, changes, all, removals, notes, in_force: false, obstacle: None }
-    }
-
-    #[test]
-    fn removals_are_derived_from_the_changes_if_an_older_controller_lists_none() {
-        let older = plan(vec![
-            change("groups.old", Some(json!({ "home": "west" })), None),
-            change("groups.shop.license", Some(json!("30d")), None),
-        ]);
-        assert_eq!(removals(&older), ["groups.old"]);
-        assert!(removals(&ConfigPlan { removals: Some(Vec::new()), ..older }).is_empty());
     }
 
     #[test]

@@ -1,5 +1,5 @@
-//! `biplane upgrade check`: checks that this binary can join the cluster. It relies only on API
-//! responses that every released version provides.
+//! `biplane upgrade check`: checks that this binary can join the cluster. It reads the
+//! status of any released version, so that it can tell an older cluster what to do.
 
 use std::collections::BTreeMap;
 use std::path::PathBuf;
@@ -8,9 +8,9 @@ use biplane_api::ConfigBody;
 use biplane_api::client::ApiClient;
 use biplane_config::parse_cluster;
 use biplane_kernel::controller::{
-    ControllerState, MemberStatus, ObserverKind, Status, UpgradeStatus,
+    ControllerState, MemberStatus, OLDER_CLUSTER_ADVICE, ObserverKind, Status, UpgradeStatus,
 };
-use biplane_kernel::ledger::{Cluster, RULESET, WATCHED_SINCE};
+use biplane_kernel::ledger::{PREVIOUS_RULESET, RULESET};
 use biplane_model::{MemberName, Quorum};
 use futures_util::future::join_all;
 use serde::Serialize;
@@ -34,8 +34,7 @@ struct Controller {
     role: String,
     /// `None` for a witness, and for a controller that does not respond.
     version: Option<String>,
-    /// The newest ruleset that it supports. Controllers of the first release do not report this to
-    /// clients.
+    /// The newest ruleset that it supports. `None` if no controller that answered knows it.
     ruleset: Option<u32>,
     /// Whether it runs this version. For a witness, only the ruleset is compared.
     upgraded: bool,
@@ -68,17 +67,13 @@ async fn controllers(reach: &Reach, status: &Status, must_answer: bool) -> Vec<C
         let own = answers.iter().find(|(name, ..)| *name == member.name);
         let version = own.and_then(|(_, version, _)| version.clone());
         let ruleset = rulesets.get(&member.name).copied();
-        // A controller that responds without an upgrade status runs an old version. Trust this over
-        // the ruleset that the others report for it, which may predate a downgrade.
-        let is_old = own.is_some_and(|(_, _, upgrade)| upgrade.is_none());
         let runs =
             member.role == ControllerState::Leader || member.role == ControllerState::Follower;
         let is_silent = must_answer && member.api.is_some() && own.is_none();
         Controller {
             name: member.name.clone(),
             role: member.role.clone(),
-            upgraded: !is_old
-                && ruleset == Some(RULESET)
+            upgraded: ruleset == Some(RULESET)
                 && version.as_deref().map_or(runs, |it| it == VERSION),
             healthy: runs && !is_silent && member.lag.is_none_or(|lag| lag <= LAG_MAX),
             version,
@@ -118,6 +113,13 @@ fn problems_of(status: &Status, all: &[Controller], next: Option<&Controller>) -
             "this program cannot join: it knows ruleset {RULESET}, and the cluster uses {ruleset}"
         ));
     }
+    if status.ruleset < PREVIOUS_RULESET {
+        problems.push(format!(
+            "this program joins a running cluster only from ruleset {PREVIOUS_RULESET} on, and this one uses {}: \
+             {OLDER_CLUSTER_ADVICE}",
+            status.ruleset
+        ));
+    }
     let Some(next) = next else { return problems };
     let others = all.iter().filter(|it| it.healthy && it.name != next.name).count();
     let unwell = all.iter().filter(|it| !it.healthy && it.name != next.name);
@@ -138,24 +140,6 @@ fn problems_of(status: &Status, all: &[Controller], next: Option<&Controller>) -
     problems
 }
 
-/// Lists the settings that this version treats differently from the version of `ruleset`. They do
-/// not block the upgrade, because whether they still work can only be tested from the controllers'
-/// network.
-fn warnings_of(cluster: &Cluster, ruleset: u32) -> Vec<String> {
-    if ruleset >= WATCHED_SINCE {
-        return Vec::new();
-    }
-    let warnings = cluster.routes.iter().filter_map(|(name, route)| {
-        Some(format!(
-            "routes.{name}.front_door: this program runs the service's own check at {} instead of `GET /`, and rolls \
-             switchovers back if it fails. Try that check there from a controller. If it fails, remove `front_door` until the \
-             upgrade is finished",
-            route.front_door.as_ref()?
-        ))
-    });
-    warnings.collect()
-}
-
 pub(super) async fn run(
     reach: &Reach,
     files: &[PathBuf],
@@ -168,14 +152,10 @@ pub(super) async fn run(
     let next = restart.map(|name| named(&all, name)).transpose()?.or_else(|| next_of(&all));
     let mut problems = problems_of(&status, &all, next);
     let name = format!("configuration {}", config.version);
-    let mut warnings = match config.text.map(|text| parse_cluster(&name, &text)) {
-        Some(Ok(checked)) => warnings_of(&checked.cluster, status.ruleset),
-        Some(Err(faults)) => {
-            problems.push(format!("this program rejects the active configuration:\n{faults}"));
-            Vec::new()
-        }
-        None => Vec::new(),
-    };
+    if let Some(Err(faults)) = config.text.map(|text| parse_cluster(&name, &text)) {
+        problems.push(format!("this program rejects the active configuration:\n{faults}"));
+    }
+    let mut warnings = Vec::new();
     for file in files {
         match config_check::accepted(file) {
             Ok(idle) => warnings.extend(idle),

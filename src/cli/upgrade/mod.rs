@@ -6,6 +6,7 @@ use std::path::PathBuf;
 
 use biplane_api::FinishBody;
 use biplane_kernel::controller::UpgradeStatus;
+use biplane_kernel::ledger::PREVIOUS_RULESET;
 use biplane_model::MemberName;
 
 use crate::client::reach::Reach;
@@ -52,20 +53,17 @@ async fn finish(
     file: Option<PathBuf>,
     context: &Context,
 ) -> Result<Exit, Failure> {
-    let read = reach.client.get_json::<UpgradeStatus>("/v1/upgrade").await;
-    let status = read.map_err(|error| match error.status() {
-        Some(404) => Failure::failed(
-            "the controller that answered runs the old version",
-            "upgrade it first: `biplane upgrade check` shows the order",
-        ),
-        _ => error.into(),
-    })?;
+    let status: UpgradeStatus = reach.client.get_json("/v1/upgrade").await?;
     if let Some(name) = lost.iter().find(|name| !status.known.contains_key(*name)) {
         let known: Vec<&str> = status.known.keys().map(MemberName::as_str).collect();
         let what = format!("the cluster has no controller `{name}`");
         return Err(Failure::failed(what, format!("name one of {}", known.join(", "))));
     }
-    let ruleset = status.known.values().flatten().copied().fold(status.ruleset, u32::max);
+    let mut ruleset = status.known.values().flatten().copied().fold(status.ruleset, u32::max);
+    if status.ruleset < PREVIOUS_RULESET {
+        // The upgrade to 0.4.0 comes first, and controllers that still run it know no more.
+        ruleset = ruleset.min(PREVIOUS_RULESET);
+    }
     let json = context.shared.json;
     let mut written = None;
     if ruleset > status.ruleset {

@@ -46,32 +46,13 @@ pub(super) async fn connect(
     lane: Lane,
     shared: &TransportState,
 ) -> Result<Connection, DialError> {
-    open(link, (lane, false), shared).await
-}
-
-/// Opens a connection that will replace the link's working one.
-pub(super) async fn reconnect(
-    link: &Link,
-    shared: &TransportState,
-) -> Result<Connection, DialError> {
-    open(link, (shared.lane, true), shared).await
-}
-
-/// The lane of a connection, and whether it replaces a working one.
-type Purpose = (Lane, bool);
-
-async fn open(
-    link: &Link,
-    purpose: Purpose,
-    shared: &TransportState,
-) -> Result<Connection, DialError> {
     let deadline = Instant::now() + CONNECT_TIMEOUT;
     let socket = timeout_at(deadline, shared.names.reach(&link.peer.address, deadline))
         .await
         .map_err(|_| DialError::Unreachable("no answer to a TCP connect".to_owned()))?
         .map_err(|error| DialError::Unreachable(error.to_string()))?;
     tune(&socket).map_err(|error| DialError::Unreachable(error.to_string()))?;
-    timeout(HANDSHAKE_TIMEOUT, greet(socket, link, purpose, shared))
+    timeout(HANDSHAKE_TIMEOUT, greet(socket, link, lane, shared))
         .await
         .map_err(|_| DialError::Unreachable("no answer to the handshake".to_owned()))?
 }
@@ -79,7 +60,7 @@ async fn open(
 async fn greet(
     socket: TcpStream,
     link: &Link,
-    (lane, renews): Purpose,
+    lane: Lane,
     shared: &TransportState,
 ) -> Result<Connection, DialError> {
     let settings = &shared.settings;
@@ -90,7 +71,7 @@ async fn greet(
     let mut connection = connector.connect(name, socket).await.map_err(of_tls)?;
 
     let hello = Hello::new(settings.cluster.clone(), settings.me, lane);
-    let postscript = Postscript { trusts: tls.trust.fingerprints(), renews };
+    let postscript = Postscript { trusts: tls.trust.fingerprints(), reserved: false };
     let (lineage, run) = (settings.lineage.0, shared.run);
     let own_hello = match greeting(link.id, shared) {
         _ if lane == Lane::Observer => encode(&(hello, postscript, lineage, run)),

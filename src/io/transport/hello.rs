@@ -49,19 +49,17 @@ pub(super) struct Hello {
     pub lane: Lane,
 }
 
-/// An extension that follows the hello of the connecting side. Older versions neither send nor read
-/// it.
+/// An extension that follows the hello of the connecting side.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub(super) struct Postscript {
     /// The authorities that the sender trusts.
     pub trusts: Vec<Fingerprint>,
-    /// Whether this connection replaces a working one, after a reload of certificates. Only older
-    /// versions read it, because they have no `Run` to recognise the same process by.
-    pub renews: bool,
+    /// Not read. The extensions that follow have their places after it.
+    pub reserved: bool,
 }
 
 /// An extension that follows a controller's `Postscript` and its lineage, the id of the log's
-/// history, which changes with each restore. Older versions neither send nor read it.
+/// history, which changes with each restore.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub(super) struct Greeting {
     /// The controller that the sender wants to reach. A new controller may have the name and
@@ -74,8 +72,7 @@ pub(super) struct Greeting {
 }
 
 /// A random number, drawn at each start, that tells two processes of one controller apart. In a
-/// hello it follows a controller's `Greeting`, or an observer's lineage. Older versions neither
-/// send nor read it.
+/// hello it follows a controller's `Greeting`, or an observer's lineage.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub(super) struct Run(pub u64);
 

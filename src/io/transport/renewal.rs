@@ -48,7 +48,7 @@ impl Renewal {
         link: &Link,
         shared: &TransportState,
     ) -> Option<Result<Connection, FrameError>> {
-        match dial::reconnect(link, shared).await {
+        match dial::connect(link, shared.lane, shared).await {
             Ok(connection) => return Some(Ok(connection)),
             Err(DialError::Refused(why)) => {
                 shared.refusals.refused(&format!("controller {}", link.id), &why);

@@ -25,7 +25,7 @@ use biplane_model::{Address, Collect as _, GroupName, MemberId, Moment, Route, i
 use super::limits::{IN_TOUCH_WINS, RELAYED, ZONES_ASKED};
 use crate::controller::view::names::NameTable;
 use crate::controller::view::published::View;
-use crate::ledger::{Cluster, Member, WATCHED_SINCE};
+use crate::ledger::{Cluster, Member};
 use crate::zone::{Zone, is_newer, render};
 
 /// Zones by origin.
@@ -72,7 +72,6 @@ struct OwnState {
     zones: Zones,
     revision: u64,
     config: u64,
-    ruleset: u32,
 }
 
 /// The state machine that the module documentation describes.
@@ -130,7 +129,6 @@ impl Following {
             zones: Arc::clone(&view.zones),
             revision: view.ledger.revision(),
             config: view.ledger.config_version(),
-            ruleset: view.ledger.ruleset(),
         };
         self.update_contact(now);
     }
@@ -203,10 +201,9 @@ impl Following {
     }
 
     /// Returns the controllers to follow, with their API addresses. Empty if the own state is
-    /// trusted, or if the ruleset is too old for following.
+    /// trusted.
     pub fn followees(&self) -> Vec<(MemberId, Address)> {
-        let known = self.doubts && self.own.ruleset >= WATCHED_SINCE;
-        let others = self.others().filter(|_| known);
+        let others = self.others().filter(|_| self.doubts);
         others
             .filter_map(|controller| Some((controller.id, controller.api_address.clone()?)))
             .collect()

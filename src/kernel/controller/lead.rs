@@ -3,6 +3,7 @@
 
 use biplane_model::mutants::{self, Mutant};
 
+use super::member::raising::first_raise;
 use super::sink::LeaderAt;
 use super::{Controller, Level};
 use crate::drill::State;
@@ -11,7 +12,7 @@ use crate::switchover::Event;
 
 impl Controller {
     /// Starts or stops the leader's parts after a role change or an applied entry. They start only
-    /// once an entry of the current term is applied.
+    /// once an entry of the current term is applied, and never under a ruleset that only replays.
     pub(super) fn update_leader_role(&mut self) {
         let own_term = self.consensus.term() == self.cx.ledger.term();
         if !self.consensus.is_leader() || self.participation.stands_apart() {
@@ -19,7 +20,12 @@ impl Controller {
                 self.leader.leave_office(&mut self.out, &mut self.soft);
             }
         } else if !self.leader.leads() && own_term {
-            self.leader.take_office(&self.cx, &mut self.out, self.consensus.term());
+            match first_raise(&self.cx, &self.soft.peers, self.soft.agreement.ruleset()) {
+                Some(ruleset) => {
+                    self.soft.agreement.raise_first(&self.cx, &mut self.consensus, ruleset)
+                }
+                None => self.leader.take_office(&self.cx, &mut self.out, self.consensus.term()),
+            }
         }
     }
 

@@ -79,6 +79,7 @@ pub use input::{
     Receipt, ReceiptOutcome, ShiftRequest, SwitchKind, SwitchRequest,
 };
 pub use lease::contacts::HolderContacts;
+pub use member::raising::OLDER_CLUSTER_ADVICE;
 pub use member::sizes::Size;
 pub use observer::machine::{Observer, ObserverBoot, ObserverInput, ObserverOutput};
 pub use output::HookOrder;
@@ -208,6 +209,9 @@ pub struct Controller {
     /// The commit index at process start. Entries up to it are replays, not new events.
     history: u64,
     log_entries: usize,
+    /// Whether this turn writes a snapshot however short the log is. One follows each raise and
+    /// precedes each clean stop, so that a later version has few entries to replay under old rules.
+    snapshot_due: bool,
 }
 
 fn consensus_settings(id: MemberId, cluster: &Cluster, seed: u64) -> ConsensusSettings {
@@ -280,6 +284,7 @@ impl Controller {
             heartbeat_due: now,
             history: recovered.hard_state.commit,
             log_entries,
+            snapshot_due: false,
         };
         controller.soft.agreement = Agreement::knowing(boot.ruleset);
         controller.soft.raising = Raising::new(boot.raise);
@@ -300,12 +305,7 @@ impl Controller {
         self.observe();
         let (prober, paths) = (self.soft.local.prober(), self.soft.paths.reports());
         self.soft.comparing.turn(&self.cx, &mut self.out, prober, paths);
-        self.soft.slow.share(
-            &self.cx,
-            &mut self.out,
-            &self.soft.peers,
-            self.soft.comparing.learned(),
-        );
+        self.soft.slow.share(&self.cx, &mut self.out, self.soft.comparing.learned());
         self.leader_turn();
         self.run_consensus();
         self.serve_reads();
@@ -319,6 +319,12 @@ impl Controller {
             self.briefs.send(&self.cx, &mut self.out, &self.soft.peers);
         }
         self.publish();
+        // An outdated controller must not take this one for a leader or a voter, because its answers are ignored.
+        for outdated in self.soft.peers.outdated() {
+            self.out
+                .outputs()
+                .retain(|it| !matches!(it, Output::Send { to, .. } if *to == outdated));
+        }
         let (moment, timer) = self.next_wake();
         self.out.push(Output::WaitUntil(moment, timer));
     }

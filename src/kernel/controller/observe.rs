@@ -8,7 +8,6 @@ use super::observer::turn::Suspects;
 use super::peer::PeerMessage;
 use super::sink::LeaderAt;
 use super::{Controller, limits};
-use crate::ledger::ARBITER_SINCE;
 
 impl Controller {
     pub(super) fn observe(&mut self) {
@@ -59,27 +58,17 @@ impl Controller {
             let heartbeat = self.heartbeat();
             self.out.broadcast(&self.cx, &heartbeat);
             if !self.cx.speeds.own().total().is_zero() {
-                let frame = PeerMessage::Slowness(self.cx.speeds.own()).encode();
-                self.soft.peers.broadcast_since(&self.cx, &mut self.out, ARBITER_SINCE, &frame);
+                self.out.broadcast(&self.cx, &PeerMessage::Slowness(self.cx.speeds.own()));
             }
             echo::measure(&mut self.cx, &mut self.out, &self.soft.peers);
             let own = self.soft.agreement.ruleset();
             self.soft.raising.watch(&self.cx, &mut self.out, &self.soft.peers, own);
             if self.soft.cards.is_due(&self.cx) {
-                self.soft.holders.report_to_controllers(&self.cx, &mut self.out, &self.soft.peers);
-                self.soft.unmade.report_to_controllers(
-                    &self.cx,
-                    &mut self.out,
-                    &self.soft.peers,
-                    &self.soft.local,
-                );
-                self.soft.credentials.report_to_controllers(
-                    &self.cx,
-                    &mut self.out,
-                    &self.soft.peers,
-                );
-                self.soft.upkeep.report_to_controllers(&self.cx, &mut self.out, &self.soft.peers);
-                self.soft.cards.report_to_controllers(&self.cx, &mut self.out, &self.soft.peers);
+                self.soft.holders.report_to_controllers(&self.cx, &mut self.out);
+                self.soft.unmade.report_to_controllers(&self.cx, &mut self.out, &self.soft.local);
+                self.soft.credentials.report_to_controllers(&self.cx, &mut self.out);
+                self.soft.upkeep.report_to_controllers(&self.cx, &mut self.out);
+                self.soft.cards.report_to_controllers(&self.cx, &mut self.out);
             }
         }
     }

@@ -134,11 +134,12 @@ impl Controller {
         if self.soft.agreement.is_halted() {
             return;
         }
-        let before = self.cx.ledger.time();
+        let (before, ruleset) = (self.cx.ledger.time(), self.cx.ledger.ruleset());
         self.cx
             .ledger
             .stand(self.cx.me.0 + self.cx.incarnation.0, self.cx.own_wall().unwrap_or_default());
         let applied = self.cx.ledger.apply(index, term, data);
+        self.snapshot_due |= self.cx.ledger.ruleset() > ruleset;
         self.out.view_changed();
         self.update_leader_role();
         if self.leader.leads() && !data.is_empty() {
@@ -273,10 +274,11 @@ impl Controller {
         self.requests.settle_from_ledger(&self.cx.ledger, &mut self.out);
     }
 
-    /// Compacts the log into a snapshot of the ledger if it exceeds its limits.
+    /// Compacts the log into a snapshot of the ledger if one is due, or the log exceeds its limits.
     pub(super) fn compact(&mut self) {
+        let is_due = std::mem::take(&mut self.snapshot_due);
         let long = self.consensus.log_entries() > self.log_entries;
-        if !long && self.consensus.log_bytes() <= limits::LOG_BYTES {
+        if !is_due && !long && self.consensus.log_bytes() <= limits::LOG_BYTES {
             return;
         }
         if self.participation.stands_apart() || self.cx.ledger.index() == 0 {
@@ -287,7 +289,7 @@ impl Controller {
         let tail = self.tail();
         let (entries, bytes) = self.consensus.reclaimable(self.cx.ledger.index(), tail);
         let enough = limits::COMPACTED_ENTRIES.min(self.log_entries / 4);
-        if entries < enough && bytes < limits::COMPACTED_BYTES {
+        if !is_due && entries < enough && bytes < limits::COMPACTED_BYTES {
             return;
         }
         let index = if mutants::active(Mutant::M17SnapshotAtCommit) {

@@ -9,6 +9,7 @@ use bytes::Bytes;
 
 use super::gateway::registry::of_known_groups;
 use super::member::distances::Distances;
+use super::member::raising::outdated_peer;
 use super::observer::seen::seen_frame;
 use super::observer::unrunnable::UNASKED;
 use super::paths::registry::{pass_on, pass_on_crossings};
@@ -16,7 +17,7 @@ use super::peer::{ObserverHeartbeat, PeerMessage};
 use super::users::records::GatewayRecords;
 use super::{CarrierReport, Controller, DataPlaneHint, GatewayReport, Input, Level, Sink};
 use crate::consensus::{FORGOTTEN, SnapshotRecord, WireError, is_answer};
-use crate::ledger::{ARBITER_SINCE, Command, Ledger, MemberCommand};
+use crate::ledger::{Command, Ledger, MemberCommand, PREVIOUS_RULESET};
 
 /// Checks that a leader's snapshot can replace this node's ledger.
 fn readable(snapshot: &SnapshotRecord) -> Result<(), String> {
@@ -25,6 +26,13 @@ fn readable(snapshot: &SnapshotRecord) -> Result<(), String> {
         return Ok(());
     }
     Err(format!("it holds the state at {}, not at {}", ledger.index(), snapshot.index))
+}
+
+fn is_heartbeat_of_upgraded(frame: &Bytes) -> bool {
+    matches!(
+        PeerMessage::decode(frame),
+        Some(PeerMessage::Heartbeat { ruleset: PREVIOUS_RULESET.., .. })
+    )
 }
 
 impl Controller {
@@ -60,19 +68,14 @@ impl Controller {
                 self.soft.comparing.on_traffic(&self.cx, &report.gateway, &report.traffic);
                 self.soft.shifting.pass_on(&self.cx, &mut self.out, &report);
                 if let Some(records) = GatewayRecords::of(&report) {
-                    records.pass_on(&self.cx, &mut self.out, &self.soft.peers);
+                    records.pass_on(&self.cx, &mut self.out);
                     self.on_records(records);
                 }
                 self.soft.users.pass_on(&self.cx, &mut self.out, &report);
                 if !report.drained.is_empty() {
                     let message =
                         PeerMessage::Drained(report.gateway.clone(), report.drained.clone());
-                    self.soft.peers.broadcast_since(
-                        &self.cx,
-                        &mut self.out,
-                        ARBITER_SINCE,
-                        &message.encode(),
-                    );
+                    self.out.broadcast(&self.cx, &message);
                     self.leader.on_drained(&self.cx.ledger);
                 }
                 self.on_gateway(report);
@@ -89,28 +92,22 @@ impl Controller {
             }
             Input::Credentials { until, report } => {
                 self.soft.cards.on_own_certificate(&mut self.out, until);
-                self.soft.credentials.on_own(&self.cx, &mut self.out, &self.soft.peers, report);
+                self.soft.credentials.on_own(&self.cx, &mut self.out, report);
             }
             Input::Upkeep(report) => {
-                self.soft.upkeep.on_own(&self.cx, &mut self.out, &self.soft.peers, report);
+                self.soft.upkeep.on_own(&self.cx, &mut self.out, report);
             }
             Input::CarrierPaths(report) => {
                 if let Some(kept) = self.on_carrier_paths(Arc::unwrap_or_clone(report)) {
-                    pass_on(
-                        &self.cx,
-                        &mut self.out,
-                        &self.soft.peers,
-                        &kept,
-                        PeerMessage::CarrierPaths,
-                    );
+                    pass_on(&self.cx, &mut self.out, &kept, PeerMessage::CarrierPaths);
                 }
             }
             Input::OwnPaths(report) => {
-                pass_on(&self.cx, &mut self.out, &self.soft.peers, &report, PeerMessage::OwnPaths);
+                pass_on(&self.cx, &mut self.out, &report, PeerMessage::OwnPaths);
                 self.soft.paths.on_controller(&self.cx, &mut self.out, self.cx.me, report);
             }
             Input::Crossings(report) => {
-                pass_on_crossings(&self.cx, &mut self.out, &self.soft.peers, &report);
+                pass_on_crossings(&self.cx, &mut self.out, &report);
                 self.soft.paths.on_agent(&self.cx, &mut self.out, Arc::unwrap_or_clone(report));
             }
             Input::WallClock(wall) => {
@@ -119,6 +116,7 @@ impl Controller {
                 }
             }
             Input::Stopping => {
+                self.snapshot_due = true;
                 if self.consensus.transfer_leadership() {
                     let text = "asked to stop: handing leadership over".to_owned();
                     self.out.event(Level::Info, "leader", None, text);
@@ -140,6 +138,12 @@ impl Controller {
         if self.cx.roster().get(from).is_none() {
             return self.on_non_controller(from, frame);
         }
+        if self.soft.peers.is_outdated(from) {
+            if !is_heartbeat_of_upgraded(frame) {
+                return;
+            }
+            self.out.view_changed();
+        }
         if let Some(message) = PeerMessage::raft_in(frame) {
             self.record_contact(from);
             return self.on_raft(from, &message);
@@ -148,7 +152,12 @@ impl Controller {
             let text = format!("controller {from} sent a frame that this version cannot read");
             return self.out.event(Level::Warn, "peer", None, text);
         };
-        if let PeerMessage::Heartbeat { apart, .. } = &message {
+        if let PeerMessage::Heartbeat { apart, applied, ruleset, .. } = &message {
+            self.soft.peers.on_heartbeat(from, *applied, *ruleset);
+            if self.soft.peers.is_outdated(from) {
+                self.out.view_changed();
+                return self.out.event(Level::Error, "peer", None, outdated_peer(&self.cx, from));
+            }
             self.soft.peers.on_apart(&mut self.out, from, *apart);
         }
         self.record_contact(from);
@@ -160,9 +169,8 @@ impl Controller {
                      are committed: {FORGOTTEN}"
                 ));
             }
-            PeerMessage::Heartbeat { incarnation, applied, ruleset, .. } => {
-                self.soft.cards.greet(&self.cx, &mut self.out, from, incarnation, ruleset);
-                self.soft.peers.on_heartbeat(from, applied, ruleset);
+            PeerMessage::Heartbeat { incarnation, applied, .. } => {
+                self.soft.cards.greet(&self.cx, &mut self.out, from, incarnation);
                 if !self.soft.peers.apart().contains(&from) {
                     let by_leader = self.consensus.leader() == Some(from);
                     self.participation.on_applied_elsewhere(&self.cx, applied, by_leader);

@@ -282,8 +282,7 @@ pub struct ConfigPlan {
     pub changes: Vec<Change>,
     /// The total number of changes. If there are very many, it exceeds the number listed.
     pub all: usize,
-    /// Everything that would be removed or lost, one sentence each. Absent only in the answer of an
-    /// older controller.
+    /// Everything that would be removed or lost, one sentence each.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub removals: Option<Vec<String>>,
     /// Other consequences, such as the plane on which a returning group resumes.

@@ -50,10 +50,9 @@ pub(super) enum PeerMessage {
     /// The digest of the sender's state at a log index, sent to all controllers.
     Digest { index: u64, digest: String },
     /// The sender's wall clock at the time of sending and the expiry of its certificate (0 if
-    /// unknown), in milliseconds since 1970. Sent to controllers that support ruleset 2.
+    /// unknown), in milliseconds since 1970.
     Card { wall: u64, certificate_until: u64 },
-    /// A request for the recipient's recent check results for a group's services. Sent to
-    /// controllers that support ruleset 3.
+    /// A request for the recipient's recent check results for a group's services.
     WantSeen { ask: u64, group: GroupName },
     /// The response to `WantSeen`, as JSON.
     Seen { ask: u64, seen: String },
@@ -62,46 +61,41 @@ pub(super) enum PeerMessage {
     /// A state update for a standalone observer.
     Brief(Brief),
     /// The agents and gateways that have asked the sender for a lease renewal since its last such
-    /// message. Sent to controllers that support ruleset 5.
+    /// message.
     Holders(Vec<Holder>),
-    /// The number of connections that a gateway process has lost so far, by group. Sent to
-    /// controllers that support ruleset 5.
+    /// The number of connections that a gateway process has lost so far, by group.
     Losses(GatewayName, Incarnation, BTreeMap<GroupName, u64>),
-    /// A gateway's traffic counters, by group. Sent to controllers that support ruleset 5.
+    /// A gateway's traffic counters, by group.
     Traffic(GatewayName, BTreeMap<GroupName, Traffic>),
-    /// The sender's report on certificates and tokens. Sent to controllers that support ruleset 9.
+    /// The sender's report on certificates and tokens.
     Credentials(CredentialReport),
-    /// The sender's report on its backups and on old controllers. Sent to controllers that support
-    /// ruleset 9.
+    /// The sender's report on its backups and on old controllers.
     Upkeep(UpkeepReport),
     /// Sent by the leader: the DNS servers, gateways and public endpoints that each switchover's
-    /// verification is waiting for. Requires ruleset 10.
+    /// verification is waiting for.
     Awaited(BTreeMap<SwitchoverId, Vec<String>>),
-    /// The path report of a gateway or driver, as JSON. Sent to controllers that support ruleset
-    /// 12.
+    /// The path report of a gateway or driver, as JSON.
     CarrierPaths(#[serde(with = "serde_bytes")] Vec<u8>),
-    /// The sender's own path report, as JSON. Sent to controllers that support ruleset 12.
+    /// The sender's own path report, as JSON.
     OwnPaths(#[serde(with = "serde_bytes")] Vec<u8>),
     /// The round-trip time from the sender to each other controller and observer, in milliseconds.
-    /// Requires ruleset 12.
     RoundTrips(BTreeMap<MemberId, u64>),
-    /// A gateway's observations of users. Requires ruleset 12.
+    /// A gateway's observations of users.
     Users(GatewayName, Observations),
-    /// The sender's findings against active planes, by group, as JSON. Sent to controllers that
-    /// support ruleset 12.
+    /// The sender's findings against active planes, by group, as JSON.
     Slow(#[serde(with = "serde_bytes")] Vec<u8>),
-    /// A gateway's records of what users got, as JSON. Sent to controllers that support ruleset 13.
+    /// A gateway's records of what users got, as JSON.
     Served(#[serde(with = "serde_bytes")] Vec<u8>),
-    /// An agent's report of crossings, as JSON. Sent to controllers that support ruleset 13.
+    /// An agent's report of crossings, as JSON.
     Crossings(#[serde(with = "serde_bytes")] Vec<u8>),
-    /// Sent with each heartbeat of a slow controller, to those that support ruleset 14.
+    /// Sent with each heartbeat of a slow controller.
     Slowness(Slowness),
-    /// The holds for which a gateway's requests have finished. Sent to controllers that support ruleset 14.
+    /// The holds for which a gateway's requests have finished.
     Drained(GatewayName, BTreeMap<GroupName, u64>),
 }
 
 /// The part of a [`GatewayReport`] that controllers relay in one message. Loss and traffic counters
-/// are sent separately, so that older controllers can decode this one.
+/// are sent separately.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub(super) struct RelayedGatewayReport {
     gateway: GatewayName,

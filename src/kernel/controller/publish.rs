@@ -8,6 +8,7 @@ use biplane_model::{Collect as _, SwitchoverId};
 
 use super::member::identity::identity_warnings;
 use super::member::participation::{BEHIND, SLOW_DISK};
+use super::member::raising::{outdated_peer, unfinished_older_upgrade};
 use super::member::slowness;
 use super::view::distance;
 use super::{Controller, Output, ReadDetails, View, limits};
@@ -61,7 +62,8 @@ impl Controller {
         let round_trips = distance::between_sites(config, self.cx.distances.table());
         warnings.extend(distance::short_timers(config, &round_trips));
         warnings.extend(self.soft.unmade.warnings(&self.cx, &self.soft.local));
-        warnings.extend(self.soft.upkeep.warnings(&self.cx));
+        warnings.extend(self.soft.peers.outdated().map(|id| outdated_peer(&self.cx, id)));
+        warnings.extend(unfinished_older_upgrade(&self.cx, self.consensus.leader()));
         warnings.extend(slowness::warnings(&self.cx, &self.soft.peers));
         warnings.extend(identity_warnings(&self.cx, self.soft.paths.reports()));
         if let Some(why) = self.participation.why_apart() {

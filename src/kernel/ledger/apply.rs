@@ -27,7 +27,7 @@ use super::switchover::failback::start_due_failbacks;
 use super::switchover::follows::follow_leaders;
 use super::switchover::wake::{expire_wakings, follow_wakings};
 use super::users::errors::expire_user_errors;
-use super::{ARBITER_SINCE, Applied, Command, Envelope, RefusalReason, Refused, limits};
+use super::{Applied, Command, Envelope, RefusalReason, Refused, Ruleset, limits};
 
 impl Ledger {
     /// Applies one committed entry. This never fails: a command that cannot be carried out is
@@ -108,7 +108,7 @@ fn apply_envelope(
 /// Returns the further time that the leader asks for, because the controllers are slow.
 fn allowance(ledger: &Ledger, envelope: &Envelope) -> Duration {
     match envelope.commands.last() {
-        Some(Command::Slow { allowance_ms }) if ledger.ruleset() >= ARBITER_SINCE => {
+        Some(Command::Slow { allowance_ms }) if ledger.has(Ruleset::V14) => {
             Duration::from_millis(*allowance_ms).min(limits::ALLOWANCE_MAX)
         }
         _ => Duration::ZERO,

@@ -31,7 +31,6 @@ use super::round::reports::{observer_lost, report};
 use super::settings::apply::{configure, keep_text, reconfigure};
 use super::shift::apply::{begin_shift, shift_compared, steer_shift};
 use super::shift::relief::relieve;
-use super::since::WAKE_SINCE;
 use super::standby::apply::{on_news, start_site_drill};
 use super::state::{Entry, Ledger};
 use super::switchover::apply::advance_switchover;
@@ -47,11 +46,7 @@ use super::users::errors::users_fail;
 use super::users::trial::trial_failed;
 use super::users::way_in::judge_way_in;
 use super::users::withdrawn::withdraw;
-use super::{
-    ALARMS_SINCE, Applied, Command, DATABASES_SINCE, EVIDENCE_SINCE, LEASES_SINCE, MEMBERS_SINCE,
-    MemberCommand, Outcome, PROPOSER_SINCE, RECONFIGURE_SINCE, RESTORE_SINCE, RefusalReason,
-    Refused, TOKENS_SINCE, WATCHED_SINCE,
-};
+use super::{Applied, Command, MemberCommand, Outcome, RefusalReason, Refused, Ruleset};
 use crate::switchover::Origin;
 
 /// Applies one command. The match is laid out as a table, with one line per command.
@@ -178,43 +173,43 @@ fn once<T: Into<Outcome>>(
 /// that older version gives.
 fn refusal_if_unsupported(ruleset: u32, command: &Command) -> Option<RefusalReason> {
     let (since, why) = match command {
-        Command::Reconfigure(_) => (RECONFIGURE_SINCE, "unknown variant `reconfigure`"),
-        Command::Upgrade(_) => (RESTORE_SINCE, "unknown variant `upgrade`"),
-        Command::Faults { .. } => (EVIDENCE_SINCE, "unknown variant `faults`"),
-        Command::UsersFail { .. } => (super::USERS_SINCE, "unknown variant `users-fail`"),
-        Command::Impact { .. } => (super::SERVED_SINCE, "unknown variant `impact`"),
-        Command::TrialFailed { .. } => (super::SERVED_SINCE, "unknown variant `trial-failed`"),
-        Command::WayIn { .. } => (super::SITES_SINCE, "unknown variant `way-in`"),
-        Command::Relieve(_) => (super::USERS_SINCE, "unknown variant `relieve`"),
-        Command::RewindTime { .. } => (super::MAJORITY_TIME_SINCE, "unknown variant `rewind-time`"),
-        Command::Database { .. } => (DATABASES_SINCE, "unknown variant `database`"),
-        Command::Rejoin { .. } => (DATABASES_SINCE, "unknown variant `rejoin`"),
-        Command::Order { .. } => (super::CONCERNS_SINCE, "unknown variant `order`"),
-        Command::SiteDrill(_) => (super::STANDBY_SINCE, "unknown variant `site-drill`"),
+        Command::Reconfigure(_) => (Ruleset::V2, "unknown variant `reconfigure`"),
+        Command::Upgrade(_) => (Ruleset::V9, "unknown variant `upgrade`"),
+        Command::Faults { .. } => (Ruleset::V12, "unknown variant `faults`"),
+        Command::UsersFail { .. } => (Ruleset::V12, "unknown variant `users-fail`"),
+        Command::Impact { .. } => (Ruleset::V13, "unknown variant `impact`"),
+        Command::TrialFailed { .. } => (Ruleset::V13, "unknown variant `trial-failed`"),
+        Command::WayIn { .. } => (Ruleset::V13, "unknown variant `way-in`"),
+        Command::Relieve(_) => (Ruleset::V12, "unknown variant `relieve`"),
+        Command::RewindTime { .. } => (Ruleset::V12, "unknown variant `rewind-time`"),
+        Command::Database { .. } => (Ruleset::V12, "unknown variant `database`"),
+        Command::Rejoin { .. } => (Ruleset::V12, "unknown variant `rejoin`"),
+        Command::Order { .. } => (Ruleset::V13, "unknown variant `order`"),
+        Command::SiteDrill(_) => (Ruleset::V13, "unknown variant `site-drill`"),
         Command::Standby(super::StandbyNews::CutHurts { .. }) => {
-            (super::ARBITER_SINCE, "unknown variant `cut-hurts`")
+            (Ruleset::V14, "unknown variant `cut-hurts`")
         }
-        Command::Standby(_) => (super::STANDBY_SINCE, "unknown variant `standby`"),
-        Command::Work { .. } => (super::ARBITER_SINCE, "unknown variant `work`"),
-        Command::Slow { .. } => (super::ARBITER_SINCE, "unknown variant `slow`"),
-        Command::Withdraw { .. } => (super::ARBITER_SINCE, "unknown variant `withdraw`"),
-        Command::HoldUsers { .. } => (super::ARBITER_SINCE, "unknown variant `hold-users`"),
-        Command::JourneyCalled { .. } => (super::ARBITER_SINCE, "unknown variant `journey-called`"),
-        Command::WakeEnded { .. } => (WAKE_SINCE, "unknown variant `wake-ended`"),
-        Command::Members(_) => (MEMBERS_SINCE, "unknown variant `members`"),
+        Command::Standby(_) => (Ruleset::V13, "unknown variant `standby`"),
+        Command::Work { .. } => (Ruleset::V14, "unknown variant `work`"),
+        Command::Slow { .. } => (Ruleset::V14, "unknown variant `slow`"),
+        Command::Withdraw { .. } => (Ruleset::V14, "unknown variant `withdraw`"),
+        Command::HoldUsers { .. } => (Ruleset::V14, "unknown variant `hold-users`"),
+        Command::JourneyCalled { .. } => (Ruleset::V14, "unknown variant `journey-called`"),
+        Command::WakeEnded { .. } => (Ruleset::V12, "unknown variant `wake-ended`"),
+        Command::Members(_) => (Ruleset::V9, "unknown variant `members`"),
         Command::Token { change, .. } if change.creates_proposer() => {
-            (PROPOSER_SINCE, "unknown variant `proposer`")
+            (Ruleset::V11, "unknown variant `proposer`")
         }
-        Command::Token { .. } => (TOKENS_SINCE, "unknown variant `token`"),
-        Command::Ask { .. } => (ALARMS_SINCE, "unknown variant `ask`"),
-        Command::AskOver { .. } => (ALARMS_SINCE, "unknown variant `ask-over`"),
-        Command::Answer { .. } => (ALARMS_SINCE, "unknown variant `answer`"),
-        Command::Alarms { .. } => (ALARMS_SINCE, "unknown variant `alarms`"),
-        Command::Acknowledge { .. } => (ALARMS_SINCE, "unknown variant `acknowledge`"),
-        Command::Notified { .. } => (ALARMS_SINCE, "unknown variant `notified`"),
-        Command::LoginsFailed { .. } => (ALARMS_SINCE, "unknown variant `logins-failed`"),
+        Command::Token { .. } => (Ruleset::V2, "unknown variant `token`"),
+        Command::Ask { .. } => (Ruleset::V3, "unknown variant `ask`"),
+        Command::AskOver { .. } => (Ruleset::V3, "unknown variant `ask-over`"),
+        Command::Answer { .. } => (Ruleset::V3, "unknown variant `answer`"),
+        Command::Alarms { .. } => (Ruleset::V3, "unknown variant `alarms`"),
+        Command::Acknowledge { .. } => (Ruleset::V3, "unknown variant `acknowledge`"),
+        Command::Notified { .. } => (Ruleset::V3, "unknown variant `notified`"),
+        Command::LoginsFailed { .. } => (Ruleset::V3, "unknown variant `logins-failed`"),
         Command::RemoveGateway { .. } | Command::Outrank { .. } => {
-            (WATCHED_SINCE, "gateways are not known yet")
+            (Ruleset::V8, "gateways are not known yet")
         }
         Command::Register { .. }
         | Command::Started { .. }
@@ -225,7 +220,7 @@ fn refusal_if_unsupported(ruleset: u32, command: &Command) -> Option<RefusalReas
         | Command::AskDevice { .. }
         | Command::Confirm { .. }
         | Command::DeviceFailed { .. }
-        | Command::Certify { .. } => (LEASES_SINCE, "exclusive groups are not known yet"),
+        | Command::Certify { .. } => (Ruleset::V4, "exclusive groups are not known yet"),
         // These commands exist in every ruleset, or their handlers check the ruleset.
         Command::Configure(_)
         | Command::ConfigText { .. }
@@ -256,5 +251,5 @@ fn refusal_if_unsupported(ruleset: u32, command: &Command) -> Option<RefusalReas
         | Command::Compared { .. }
         | Command::Steer(_) => return None,
     };
-    (ruleset < since).then(|| RefusalReason::Unknown(why.into()))
+    (ruleset < since.number()).then(|| RefusalReason::Unknown(why.into()))
 }

@@ -9,11 +9,6 @@ use super::command::Command;
 /// The log entry format that this version writes. It reads every format up to this one.
 pub const FORMAT: u32 = 1;
 
-/// The newest ruleset that this version supports. Controllers that applied a command differently
-/// would diverge, so any change to how commands are applied needs a new ruleset. It takes effect
-/// from the entry that raises the ruleset. Each new ruleset gets a golden-file test of a log.
-pub const RULESET: u32 = 14;
-
 /// The prefix of every format, present and future, so that the format number can be read without
 /// parsing the rest.
 const FORMAT_PREFIX: &[u8] = b"{\"format\":";

@@ -12,10 +12,8 @@ use biplane_model::{
 };
 
 use super::round::verdicts::Evidence;
-use super::since::{DATABASES_SINCE, OWN_COOLDOWN_SINCE, SHARED_ENTRY_SINCE};
-use super::{AskState, Ledger};
+use super::{AskState, Ledger, Ruleset};
 use crate::health::Verdict;
-use crate::ledger::since::ATTEMPTS_SINCE;
 use crate::policy::{Decision, Facts, decide};
 use crate::switchover::State;
 
@@ -84,7 +82,7 @@ impl Ledger {
         let needs_approval = self.errors_need_approval(group, &active);
         // A forced switchover may await a start on the users' own plane, whose failure must still count.
         let awaits_start = self.is_starting_late(group)
-            && (self.ruleset() < ATTEMPTS_SINCE
+            && (!self.has(Ruleset::V13)
                 || self.last_switchover(group).is_some_and(|it| it.to != route.plane))
             && self.failed_target(group, evidence).is_none();
         let facts = Facts {
@@ -96,7 +94,7 @@ impl Ledger {
             target_asleep: self.why_asleep(group, &target.name),
             now: self.time,
             changed_at: state.changed_at,
-            left_at_once: self.ruleset() >= OWN_COOLDOWN_SINCE,
+            left_at_once: self.has(Ruleset::V8),
             automatic: &state.automatic,
             frozen: state.frozen.as_ref(),
             target_drained: self.drained().get(&target.name),
@@ -134,7 +132,7 @@ impl Ledger {
     pub(crate) fn is_starting_late(&self, group: &GroupName) -> bool {
         let stuck = self.last_switchover(group).filter(|it| it.stuck_in == Some(State::Activating));
         let active = self.tenure(group).and_then(|lease| lease.active());
-        self.ruleset() >= DATABASES_SINCE
+        self.has(Ruleset::V12)
             && stuck.zip(active).is_some_and(|(stuck, (_, epoch))| stuck.epoch == Some(epoch))
     }
 
@@ -241,13 +239,12 @@ pub(super) fn rules_against_manual_move<'a>(
 fn approved(ledger: &Ledger, group: &GroupName, to: &PlaneName, evidence: Evidence) -> bool {
     let ask = ledger.groups().get(group).and_then(|state| ledger.asks().get(&state.ask?));
     // An approval is for one direction. A split can fail over either way, and a rollback reverses it.
-    let is_directed = ledger.is_split(group) || ledger.ruleset() >= ATTEMPTS_SINCE;
+    let is_directed = ledger.is_split(group) || ledger.has(Ruleset::V13);
     let ask = ask.filter(|ask| ask.to == *to || !is_directed);
     match (ask.map(|ask| &ask.state), evidence) {
         (Some(AskState::Approved { index, .. }), Evidence::Ballots(round)) => {
             // An approval closes the group's round, so one of the same entry was opened after it.
-            *index < round.index
-                || (*index == round.index && ledger.ruleset() >= SHARED_ENTRY_SINCE)
+            *index < round.index || (*index == round.index && ledger.has(Ruleset::V13))
         }
         (state, Evidence::Reports) => matches!(state, Some(AskState::Approved { .. })),
         _ => false,

@@ -16,7 +16,6 @@ mod arbiter;
 mod audit;
 mod author;
 mod command;
-mod command_reasons;
 mod conditions;
 mod database;
 mod dispatch;
@@ -41,9 +40,9 @@ mod restore;
 mod rewind;
 mod round;
 mod routing;
+mod ruleset;
 mod settings;
 mod shift;
-mod since;
 mod snapshot;
 mod split;
 mod standby;
@@ -80,7 +79,7 @@ pub use drill::command::DrillCommand;
 pub(crate) use drill::data::awaited_row;
 pub use drill::schedule::SCHEDULE;
 pub use drill::state::Drills;
-pub use envelope::{Envelope, FORMAT, RULESET};
+pub use envelope::{Envelope, FORMAT};
 pub use evacuation::command::{
     AbortEvacuationCommand, EvacuateCommand, Evacuation, EvacuationDrill, EvacuationWatch,
     Evacuations, WayBack,
@@ -105,6 +104,8 @@ pub use restore::record::{Restored, TOKENS_RESTORED};
 pub use restore::replay::{ReplayError, replay_store};
 pub use round::state::{Ballot, ObserverState, Question};
 pub use round::verdicts::Evidence;
+use ruleset::Ruleset;
+pub use ruleset::{PREVIOUS_RULESET, RULESET};
 pub use settings::apply::with_addresses_of;
 pub use settings::as_written::{as_written, key_as_written};
 pub use settings::cluster::{
@@ -117,14 +118,6 @@ pub use settings::kept::KeptConfig;
 pub use shift::command::{ShiftCommand, ShiftControl, SteerCommand};
 pub use shift::relief::ReliefCommand;
 pub use shift::state::Shifts;
-pub use since::{
-    ALARMS_SINCE, ARBITER_SINCE, CONCERNS_SINCE, DATABASES_SINCE, DRILLS_SINCE, EVIDENCE_SINCE,
-    GUARDS_SINCE, HEALTH_SINCE, INSIGHT_SINCE, KEYS_SINCE, KINDS_SINCE, LEASES_SINCE,
-    MAJORITY_TIME_SINCE, MEMBERS_SINCE, MONTHS_SINCE, OPERATIONS_SINCE, PERSONS_SINCE,
-    PROPOSER_SINCE, REASONS_SINCE, RECONFIGURE_SINCE, RESTORE_SINCE, SAFE_CHANGES_SINCE,
-    SERVED_SINCE, SITES_SINCE, SPLITS_SINCE, STANDBY_SINCE, TEAMS_SINCE, TOKENS_SINCE, USERS_SINCE,
-    WATCHED_SINCE,
-};
 pub use snapshot::SnapshotError;
 pub use split::comeback::{SPLIT, SplitReturn};
 pub(crate) use split::comeback::{SplitWait, is_automatic_return};

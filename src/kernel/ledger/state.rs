@@ -25,11 +25,9 @@ use super::round::state::VoteStore;
 use super::routing::RouteStore;
 use super::settings::kept::SettingsStore;
 use super::shift::state::ShiftStore;
-use super::since::EVENTS_SINCE;
-use super::since::REASONS_SINCE;
 use super::standby::state::StandbyStore;
 use super::switchover::state::SwitchoverStore;
-use super::{Applied, Audit, RefusalReason, Refused};
+use super::{Applied, Audit, RefusalReason, Refused, Ruleset};
 
 /// The replicated state of the cluster. A capability can read any store, but changes another
 /// capability's store only through that capability's functions.
@@ -119,7 +117,7 @@ impl Ledger {
         group: Option<GroupName>,
         text: Reason,
     ) -> Option<EventId> {
-        if self.ruleset() < EVENTS_SINCE {
+        if !self.has(Ruleset::V2) {
             return None;
         }
         let id = EventId { index: entry.index, nth: entry.events_emitted };
@@ -148,7 +146,7 @@ impl Ledger {
     /// text or structured data. Every reason must be converted to it before it enters the state or
     /// the log.
     pub const fn form(&self) -> Form {
-        if self.ruleset >= REASONS_SINCE { Form::Structured } else { Form::Legacy }
+        if self.has(Ruleset::V9) { Form::Structured } else { Form::Legacy }
     }
 
     /// Returns `reason` in the form of this ruleset, truncated to [`limits::REASON_MAX`].

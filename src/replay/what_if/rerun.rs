@@ -110,7 +110,7 @@ fn warm_up(cluster: &Arc<Cluster>, stretch: &Stretch, wall: u64) -> Result<Scrip
         let ledger = Arc::clone(world.ledger());
         let healthy =
             |group| [0, 1].iter().all(|at| ledger.sum(group, *at, Evidence::Reports).good());
-        if ledger.ruleset() < cluster.needs_ruleset() || !cluster.groups.keys().all(healthy) {
+        if !cluster.groups.keys().all(healthy) {
             continue;
         }
         let is_elsewhere = |group: &GroupName, plane: &PlaneName| {

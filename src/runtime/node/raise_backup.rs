@@ -6,12 +6,12 @@ use std::sync::Arc;
 
 use biplane_files::write_through;
 use biplane_kernel::controller::View;
-use biplane_kernel::ledger::{Backup, Ledger};
+use biplane_kernel::ledger::{Backup, Ledger, PREVIOUS_RULESET};
 use biplane_model::WallTime;
 use biplane_storage::read_backup;
 use tokio::sync::watch;
 
-/// Writes the backup into the data directory once every controller supports a newer ruleset, and
+/// Writes the backup into the data directory once a raise is foreseeable, and
 /// again with the last state before the raise. Runs until the controller stops.
 pub(crate) async fn back_up_before_upgrade(
     data_dir: PathBuf,
@@ -22,14 +22,11 @@ pub(crate) async fn back_up_before_upgrade(
         let Some(view) = views.borrow_and_update().clone() else { continue };
         let ruleset = view.ledger.ruleset();
         let was = before.replace(Arc::clone(&view));
-        let (next, ledger) = match (was, view.upgrade.ready) {
-            // The first raise of a new cluster has no older version to return to.
-            (Some(was), _) if (2..ruleset).contains(&was.ledger.ruleset()) => {
+        let (next, ledger) = match (was, foreseen(&view)) {
+            (Some(was), _) if was.ledger.ruleset() < ruleset && was.cluster.is_some() => {
                 (ruleset, Arc::clone(&was.ledger))
             }
-            (was, Some((next, _)))
-                if next > ruleset && was.as_ref().is_none_or(|was| was.upgrade.ready.is_none()) =>
-            {
+            (was, Some(next)) if was.as_deref().and_then(foreseen) != Some(next) => {
                 (next, Arc::clone(&view.ledger))
             }
             _ => continue,
@@ -40,6 +37,16 @@ pub(crate) async fn back_up_before_upgrade(
         let _ =
             tokio::task::spawn_blocking(move || write(&file, Ledger::clone(&ledger), now)).await;
     }
+}
+
+/// Returns the ruleset that a leader may put in force at any time. A new cluster has no version to
+/// go back to.
+fn foreseen(view: &View) -> Option<u32> {
+    let ruleset = view.ledger.ruleset();
+    if view.cluster.is_some() && ruleset < PREVIOUS_RULESET {
+        return Some(PREVIOUS_RULESET);
+    }
+    view.upgrade.ready.map(|(next, _)| next).filter(|next| *next > ruleset)
 }
 
 fn write(file: &Path, ledger: Ledger, now: WallTime) {

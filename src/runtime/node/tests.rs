@@ -392,14 +392,8 @@ async fn run_returns_and_releases_store_when_cancelled() {
     let stop = CancellationToken::new();
     stop.cancel();
     let settings = world.settings(1);
-    let running = run(
-        std::path::Path::new(""),
-        &settings,
-        Arc::clone(&world.cluster),
-        Arc::from(""),
-        None,
-        stop,
-    );
+    let running =
+        run(Path::new(""), &settings, Arc::clone(&world.cluster), Arc::from(""), None, stop);
     timeout(PATIENCE, running).await.unwrap().unwrap();
     // The store has been released.
     let again = world.start(1).await;

@@ -108,8 +108,7 @@ async fn send(
                     .insert(checks.controller.clone(), (Arc::clone(&checks), Instant::now()));
                 before.is_none_or(|(known, _)| known != checks)
             })),
-            // The route report already logs unreachable controllers, and older versions lack this
-            // endpoint.
+            // The route report already logs unreachable controllers.
             Err(error) => tracing::debug!("a controller did not take the report of paths: {error}"),
         }
     }

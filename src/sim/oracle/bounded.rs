@@ -2,7 +2,7 @@
 //! within clock drift. A group has at most one switchover in flight, and approval requests for it
 //! are not repeated in a loop.
 //!
-//! From ruleset 8 on, only an automatic switchover starts a cooldown, and a group may leave a dead
+//! Only an automatic switchover starts a cooldown, and a group may leave a dead
 //! plane once within it. A plane is dead if all critical services of the group are down there.
 
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
@@ -18,7 +18,6 @@ use biplane_model::{AskId, GroupName, HealthState, ServiceName, SwitchoverId};
 use super::{Book, Committed, Finding, Oracle};
 use crate::queue::{MS, Micros, SECOND};
 use crate::service::Cause;
-use biplane_kernel::ledger::SERVED_SINCE;
 
 /// The true times of decisions, route changes and approval requests.
 #[derive(Clone, Debug, Default)]
@@ -29,18 +28,12 @@ pub(super) struct Bounded {
     judged: BTreeSet<SwitchoverId>,
     /// The group and log index of each judged switchover that left a living plane.
     trials: BTreeSet<(GroupName, u64)>,
-    /// The new ruleset, by the index of the entry that raised it.
-    raised: BTreeMap<u64, u32>,
     /// The log index and the time of each automatic switchover.
     decided: BTreeMap<GroupName, Vec<(u64, Micros)>>,
     /// The newest approval request seen, and when each group's recent requests were first
     /// published.
     asked: (Option<AskId>, BTreeMap<GroupName, VecDeque<Micros>>),
 }
-
-/// From this ruleset on, a manual switchover starts no cooldown, and a group may leave a dead plane
-/// during the cooldown.
-const OWN_COOLDOWN_SINCE: u32 = 8;
 
 /// Returns whether a majority of the observers voted each critical service down on the source
 /// plane.
@@ -118,10 +111,8 @@ impl Bounded {
         let Some(policy) = cluster.groups.get(group).map(|settings| &settings.policy) else {
             return Ok(());
         };
-        let ruleset = self.raised.range(..id.index).next_back().map_or(1, |(_, ruleset)| *ruleset);
-        let own = ruleset >= OWN_COOLDOWN_SINCE;
         // Trials count only against further trials.
-        let is_trial = |it: &Switchover| ruleset >= SERVED_SINCE && Cause::of(view, it).is_some();
+        let is_trial = |it: &Switchover| Cause::of(view, it).is_some();
         let is_counted = |it: &Switchover| is_trial(s) || !is_trial(it);
         // Find the last route change: the newest step of an earlier switchover that moved the
         // group.
@@ -139,14 +130,13 @@ impl Bounded {
         let last = earlier.iter().rev().find(|other| {
             other.by != FAILBACK && (is_counted(other) || !is_automatic(view, other))
         });
-        let waits =
-            !own || last.is_some_and(|last| is_automatic(view, last) && last.drill.is_none());
+        let waits = last.is_some_and(|last| is_automatic(view, last) && last.drill.is_none());
         let earlier = earlier
             .into_iter()
             .filter(|other| waits && other.drill.is_none())
             // A trial that was rolled back has its cooldown from its start.
             .filter(|other| !is_trial(other) || steps_of(other).all(|it| it != Event::Undo))
-            .filter(|other| !own || (is_automatic(view, other) && is_counted(other)));
+            .filter(|other| is_automatic(view, other) && is_counted(other));
         let changed = earlier
             .flat_map(|other| steps_of(other).map(|event| (other.id, event)))
             .filter_map(|step| self.stepped.get(&step).copied())
@@ -161,7 +151,7 @@ impl Bounded {
         }
         let cooldown = min_true_duration(policy.dwell, book.worst_ppm);
         let of_late = times.iter().filter(|(index, at)| *index >= began && at + cooldown > decided);
-        let free = own && of_late.count() < 2 && was_dead(cluster, s);
+        let free = of_late.count() < 2 && was_dead(cluster, s);
         if let Some(changed) = changed
             && decided - changed < cooldown
             && !free
@@ -199,9 +189,6 @@ impl Oracle for Bounded {
             if let Command::Advance { switchover, event, .. } = command {
                 self.stepped.entry((*switchover, *event)).or_insert(entry.born);
             }
-            if let Command::Raise { ruleset } = command {
-                self.raised.insert(entry.index, *ruleset);
-            }
         }
         Ok(())
     }
@@ -216,9 +203,8 @@ impl Oracle for Bounded {
                 return Err(format!("{other} and {id} move {} at once", switchover.group));
             }
             let real = is_automatic(view, switchover) && switchover.drill.is_none();
-            // From ruleset 14 on, a failover counts only once it has moved users.
-            let counts = switchover.origin.is_none()
-                || Cause::of(view, switchover).is_some()
+            // A failover counts only once it has moved users.
+            let counts = Cause::of(view, switchover).is_some()
                 || switchover.steps.iter().any(|it| it.step == Step::Routed);
             if real && counts && self.judged.insert(*id) {
                 self.judge(book, view, switchover)?;

@@ -4,7 +4,6 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use biplane_kernel::controller::View;
-use biplane_kernel::ledger::MAJORITY_TIME_SINCE;
 use biplane_model::{MemberId, WallTime};
 
 use super::{Book, Committed, End, Finding, Oracle, majority};
@@ -111,7 +110,7 @@ impl Oracle for ClusterTime {
             return Ok(());
         }
         let running: BTreeSet<MemberId> = end.healthy.iter().map(|view| view.member).collect();
-        for view in end.healthy.iter().filter(|it| it.ledger.ruleset() >= MAJORITY_TIME_SINCE) {
+        for view in end.healthy.iter() {
             let Some(config) = view.ledger.config() else { continue };
             let voters = config.members.keys().filter(|id| running.contains(*id));
             let nodes = voters.filter_map(|id| self.nodes.get(id));

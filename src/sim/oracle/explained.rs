@@ -12,9 +12,6 @@ use biplane_model::SwitchoverId;
 use super::{Book, Finding, Oracle};
 use crate::queue::Micros;
 
-/// The first ruleset that stores the conditions (guards) in the record.
-const GUARDS_SINCE: u32 = 3;
-
 /// The switchovers already checked.
 #[derive(Clone, Debug, Default)]
 pub(super) struct Explained {
@@ -24,7 +21,7 @@ pub(super) struct Explained {
 }
 
 /// Describes what the record of a decision lacks, or where it contradicts the log.
-fn record_defect(book: &Book, s: &Switchover, ruleset: u32) -> Option<String> {
+fn record_defect(book: &Book, s: &Switchover) -> Option<String> {
     let by_quorum = matches!(s.kind, Kind::Automatic | Kind::Approved);
     if s.by.is_empty() || s.cause.is_empty() {
         return Some("does not say who made it and why".to_owned());
@@ -33,7 +30,7 @@ fn record_defect(book: &Book, s: &Switchover, ruleset: u32) -> Option<String> {
         return Some("does not say by which question and ballots".to_owned());
     }
     let Some(conditions) = &s.guards else {
-        return (ruleset >= GUARDS_SINCE).then(|| "does not say what the guards said".to_owned());
+        return Some("does not say what the guards said".to_owned());
     };
     let (number, in_force) = book.decided_by(s)?;
     let policy = &in_force.groups.get(&s.group)?.policy;
@@ -68,7 +65,7 @@ impl Oracle for Explained {
             if !self.seen.insert(*id) {
                 break;
             }
-            if let Some(what) = record_defect(book, switchover, view.ledger.ruleset()) {
+            if let Some(what) = record_defect(book, switchover) {
                 return Err(format!("the record of {id} {what}"));
             }
             self.live.insert(*id);

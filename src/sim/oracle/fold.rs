@@ -3,9 +3,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use biplane_kernel::ledger::{
-    Cluster, Command, FreezeWindow, RequestKey, SAFE_CHANGES_SINCE, limits,
-};
+use biplane_kernel::ledger::{Cluster, Command, FreezeWindow, RequestKey, limits};
 use biplane_model::{FreezeName, GroupName, LedgerTime, PlaneName, WallTime, whole_ms};
 
 use super::{Book, Committed};
@@ -48,7 +46,6 @@ pub(super) struct FreezeTracker {
     frozen: BTreeMap<GroupName, Frozen>,
     /// The freezes of removed groups, by the name that the group had before any rename.
     shelved: BTreeMap<GroupName, Frozen>,
-    ruleset: u32,
     /// When each drain ends, or `None` if an operator must end it.
     drained: BTreeMap<PlaneName, Option<LedgerTime>>,
     /// For each freeze window, the latest start time that has been handled.
@@ -79,14 +76,11 @@ impl FreezeTracker {
         for command in &envelope.commands {
             if matches!(command, Command::Configure(_) | Command::Reconfigure(_)) {
                 let new = book.settings.at(entry.index);
-                if let Some(new) = new.filter(|_| self.ruleset >= SAFE_CHANGES_SINCE) {
+                if let Some(new) = new {
                     self.hand_over(book, new);
                 }
                 self.configure(book, cluster.map(AsRef::as_ref), new.map(AsRef::as_ref));
                 cluster = new;
-            }
-            if let Command::Raise { ruleset } = command {
-                self.ruleset = self.ruleset.max(*ruleset);
             }
             before(command, &self.now);
             if matches!(command, Command::Drain { request, .. } if book.refused_drains.contains(request))
@@ -266,7 +260,7 @@ impl FreezeTracker {
             self.frozen.insert(group.clone(), new);
         }
         if let Some(winner) = self.frozen.get_mut(group).filter(|it| it.window.is_some()) {
-            winner.covered_until = operators_until.filter(|_| self.ruleset >= SAFE_CHANGES_SINCE);
+            winner.covered_until = operators_until;
         }
     }
 }

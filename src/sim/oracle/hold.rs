@@ -6,13 +6,13 @@
 //!   health vote stays valid, or happens after everything has been healthy for that long.
 //! - No automatic switchover happens while a dependency of both planes is down.
 //! - No planned switchover targets a drained plane.
-//! - From ruleset 12 on, only a forced switchover goes on to a plane that was drained meanwhile.
+//! - Only a forced switchover goes on to a plane that was drained meanwhile.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 use biplane_kernel::controller::View;
-use biplane_kernel::ledger::{Cluster, Command, SAFE_CHANGES_SINCE};
+use biplane_kernel::ledger::{Cluster, Command};
 use biplane_kernel::switchover::{Event, Kind, Switchover};
 use biplane_model::{PlaneName, SwitchoverId};
 
@@ -63,8 +63,7 @@ impl Hold {
                 Event::Route => has("routed") && !has("fencing"),
                 _ => false,
             };
-            let is_new = s.guards.as_ref().is_some_and(|it| it.ruleset >= SAFE_CHANGES_SINCE);
-            if is_taken && is_new && s.kind != Kind::Forced && excluded.contains(&s.to) {
+            if is_taken && s.kind != Kind::Forced && excluded.contains(&s.to) {
                 return Err(format!("{id} took the step `{event}`, although {} is drained", s.to));
             }
         }

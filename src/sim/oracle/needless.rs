@@ -12,7 +12,7 @@ use std::sync::Arc;
 
 use biplane_kernel::controller::View;
 use biplane_kernel::lease::RegistrationState;
-use biplane_kernel::ledger::{FAILBACK, Ledger, RULESET};
+use biplane_kernel::ledger::{FAILBACK, Ledger};
 use biplane_kernel::switchover::{State, Switchover};
 use biplane_model::{Epoch, GroupName, PlaneName};
 
@@ -141,7 +141,6 @@ impl Needless {
         let began = book.committed(last.id.index)?.born;
         let is_undisturbed = self.is_reviewed
             && self.removed_at.is_none()
-            && now.ruleset() == RULESET
             && now.config_version() == 1
             && now.drained().is_empty()
             && now.config()?.rules.is_empty()
@@ -215,9 +214,7 @@ impl Oracle for Needless {
         if now.index() <= self.before.index() {
             return Ok(());
         }
-        if now.term() != self.before.term()
-            || now.config_version() != self.before.config_version()
-            || now.ruleset() < RULESET
+        if now.term() != self.before.term() || now.config_version() != self.before.config_version()
         {
             self.elected_at = at;
         }

@@ -12,7 +12,7 @@ use std::time::Duration;
 use biplane_kernel::controller::{View, limits};
 use biplane_kernel::drill;
 use biplane_kernel::ledger::limits::RETURN_WITHIN;
-use biplane_kernel::ledger::{ARBITER_SINCE, AlarmKind, Evidence, Ledger};
+use biplane_kernel::ledger::{AlarmKind, Evidence, Ledger};
 use biplane_kernel::shift::{self, Shift};
 use biplane_kernel::switchover::{State, Switchover};
 use biplane_model::{LedgerTime, Moment};
@@ -110,11 +110,7 @@ fn waits(ledger: &Ledger) -> Vec<Wait> {
         };
         let drill = ledger.drills().running_for(group).filter(stays);
         // The oracle `timely` knows when a return has no reason to wait.
-        let patience = if ledger.ruleset() >= ARBITER_SINCE {
-            RETURN_WITHIN + limits::DWELL_TICK
-        } else {
-            Duration::ZERO
-        };
+        let patience = RETURN_WITHIN + limits::DWELL_TICK;
         waits
             .extend(drill.and_then(|it| {
                 Some(until(format!("the stay of {}", it.id), it.until? + patience))

@@ -12,7 +12,7 @@ use biplane_kernel::controller::View;
 use biplane_kernel::health;
 use biplane_kernel::lease::{GroupLease, RegistrationState};
 use biplane_kernel::ledger::{
-    Command, Evidence, FAILBACK, Group, Ledger, Mode, RULESET, SPLIT, SetbackKind, ShiftControl,
+    Command, Evidence, FAILBACK, Group, Ledger, Mode, SPLIT, SetbackKind, ShiftControl,
     is_take_back,
 };
 use biplane_kernel::shift::{self, Shift};
@@ -194,16 +194,11 @@ impl Premature {
     }
 }
 
-/// Finds a trial that follows a setback, within its pause. Before ruleset 14, it had to wait for a change.
+/// Finds a trial that follows a setback, within its pause.
 fn repeated_trial(Change { before, now, group, .. }: Change<'_>) -> Option<String> {
     let (last, setback) = before.standing_setback(group)?;
     let new = now.groups().get(group)?.trial.as_ref().filter(|it| it.began != last.began)?;
-    let (was, is) = (last.plane_before, new.plane_before);
-    let is_early = if now.ruleset() >= biplane_kernel::ledger::ARBITER_SINCE {
-        new.began.at < setback.at.at + Duration::from_secs(60 << last.repeats.min(4))
-    } else {
-        2 * is.failed * was.requests < 3 * was.failed * is.requests
-    };
+    let is_early = new.began.at < setback.at.at + Duration::from_secs(60 << last.repeats.min(4));
     let is_repeated = (&new.to, new.errors.is_some(), last.errors.is_some())
         == (&last.to, true, true)
         && !matches!(setback.kind, SetbackKind::Recovered | SetbackKind::Unmeasured)
@@ -266,8 +261,7 @@ impl Oracle for Premature {
         let before = &*std::mem::replace(&mut self.before, Arc::clone(&view.ledger));
         let next = book.committed(before.index() + 1).and_then(|it| it.envelope.as_ref());
         let unchanged_until = next.map_or_else(|| before.time(), |it| it.at);
-        let is_comparable =
-            before.ruleset() == RULESET && before.config_version() == now.config_version();
+        let is_comparable = before.config_version() == now.config_version();
         for (group, settings) in config.groups.iter().filter(|_| is_comparable) {
             for plane in (0..2).filter(|_| settings.policy.failback.is_some()) {
                 // Restarted controllers have no data for a moment, which is no failure.

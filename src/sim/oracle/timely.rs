@@ -13,7 +13,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use biplane_kernel::controller::View;
-use biplane_kernel::ledger::{Group, GroupState, Ledger, RULESET};
+use biplane_kernel::ledger::{Group, GroupState, Ledger};
 use biplane_kernel::switchover::{State, Switchover};
 use biplane_model::{GroupName, LedgerTime, Route, whole_ms};
 
@@ -145,7 +145,7 @@ impl Subject<'_> {
 impl Timely {
     fn duties(&self, book: &Book, review: &Review<'_>) -> Option<Duties> {
         let (ledger, troubles, failures) = (review.ledger, &book.troubles, &self.failures);
-        let config = ledger.config().filter(|_| ledger.ruleset() == RULESET)?;
+        let config = ledger.config()?;
         let idle = review.at - self.published_at.max(self.undisturbed_since);
         let now = ledger.time() + Duration::from_micros(idle);
         let mut duties = Duties::default();

@@ -7,7 +7,6 @@
 use std::collections::BTreeMap;
 
 use biplane_kernel::controller::View;
-use biplane_kernel::ledger::SAFE_CHANGES_SINCE;
 use biplane_kernel::switchover::State;
 use biplane_model::{Epoch, GroupName, PlaneName};
 
@@ -80,8 +79,7 @@ impl Oracle for Unmoved {
     }
 
     fn published(&mut self, book: &Book, _at: Micros, _node: usize, view: &View) -> Finding {
-        // Older rulesets forget a removed group.
-        if view.applied <= self.newest || view.ledger.ruleset() < SAFE_CHANGES_SINCE {
+        if view.applied <= self.newest {
             return Ok(());
         }
         self.newest = view.applied;

@@ -644,8 +644,6 @@ impl Draft<'_> {
             );
         }
         self.plan.upgrade_all(self.rng, AT);
-        // The old version's cluster file lacks the newer keys.
-        self.plan.put(AT + 8 * SECOND, Action::Ask { who, wish: Operation::Configure(0) });
     }
 
     /// Runs the steps of `rotate-ca`, and copies the files to most hosts after each.

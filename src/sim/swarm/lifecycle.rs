@@ -2,11 +2,9 @@
 
 use super::{END, FAULTS_FROM, HEALED_AT, Plan};
 use crate::action::{Action, Outsider, ProcessSelector};
-use crate::client::ClientOperation;
-use crate::lifecycle::{LifecycleAction, OLD_RULESET, Return};
+use crate::lifecycle::{LifecycleAction, Return};
 use crate::queue::{MS, Micros, SECOND};
 use crate::rng::Rng;
-use crate::scenario::Trigger;
 
 /// Upgrades per thousand runs that replace no controller.
 const UPGRADES: u32 = 60;
@@ -55,7 +53,7 @@ impl Plan {
         } else if rng.chance(FULL_UPGRADES[usize::from(has_upkeep)]) {
             self.params.old_version = true;
             self.params.raise_after = rng.chance(400).then(|| rng.between(1, 5) * SECOND);
-            // Replacements and backups need the new ruleset.
+            // A replacement holds a raise back, so the upgrade comes first.
             let latest = if has_upkeep { 2 * SECOND } else { 20 * SECOND };
             let from = 3 * SECOND + rng.below(latest);
             self.upgrade_all(rng, from);
@@ -76,14 +74,6 @@ impl Plan {
             for wait in [0, 1, 3, 7] {
                 self.lifecycle(at + wait * SECOND, LifecycleAction::FinishUpgrade);
             }
-        }
-    }
-
-    /// Turns on the keys that the old version lacks, as soon as the upgrade is finished.
-    pub(super) fn configure_after_upgrade(&mut self) {
-        if self.params.old_version && self.cluster.needs_ruleset() > OLD_RULESET {
-            let (who, operation) = (ProcessSelector::Leader, ClientOperation::Configure(0));
-            self.triggers.push((Trigger::Upgraded, Action::Ask { who, wish: operation }));
         }
     }
 

@@ -5,7 +5,7 @@
 //! are ones that it must have noticed, and any further action ends the test without a verdict.
 
 use biplane_kernel::controller::{self, ClientRequest, Input, RequestId, Response, View};
-use biplane_kernel::ledger::{AskState, Ledger, Mode, RULESET};
+use biplane_kernel::ledger::{AskState, Ledger, Mode};
 use biplane_kernel::policy::Demand;
 use biplane_kernel::switchover::{Hook, Kind, State};
 use biplane_model::{GroupName, whole_ms};
@@ -154,7 +154,7 @@ impl World {
         let is_reversed = forecast == Forecast::Ready && view.ledger.is_split(group);
         let source = if is_reversed { 1 - source } else { source };
         let sleeps = self.env.params.shape.wake.is_some() && !self.planes.serves(group, 1 - source);
-        if view.ledger.ruleset() < RULESET || sleeps || may_change_by_itself(&view.ledger, group) {
+        if sleeps || may_change_by_itself(&view.ledger, group) {
             return Err("the outcome depended on an operation, a timer or a hook");
         }
         if !self.planes.serves(group, source) {

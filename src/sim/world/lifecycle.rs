@@ -8,7 +8,7 @@ use std::sync::Arc;
 use biplane_kernel::consensus::{HardState, PersistBatch, Recovered, SnapshotRecord};
 use biplane_kernel::controller::Boot;
 use biplane_kernel::ledger::{
-    AskState, Ledger, Member, RESTORE_SINCE, RULESET, Restore, first_member_id,
+    AskState, Ledger, Member, PREVIOUS_RULESET, RULESET, Restore, first_member_id,
 };
 use biplane_model::{Incarnation, Lineage, MemberId};
 
@@ -59,9 +59,7 @@ pub(super) fn act_on_cluster(world: &mut World, action: LifecycleAction) {
         LifecycleAction::OldControllers(how, span) => old_controllers::start(world, how, span),
         LifecycleAction::Certify => certify(world),
         LifecycleAction::Upgrade(who) => change_version(world, who, RULESET),
-        LifecycleAction::Downgrade(who) => {
-            change_version(world, who, world.env.params.old_ruleset())
-        }
+        LifecycleAction::Downgrade(who) => change_version(world, who, PREVIOUS_RULESET),
         LifecycleAction::FinishUpgrade => finish_upgrade(world),
     };
     if let Err(why) = done {
@@ -71,7 +69,7 @@ pub(super) fn act_on_cluster(world: &mut World, action: LifecycleAction) {
 
 fn back_up(world: &mut World) -> Done {
     let ledger = world.replacements.newest();
-    if ledger.config().is_none() || ledger.ruleset() < RESTORE_SINCE {
+    if ledger.config().is_none() {
         return Err("the cluster had not formed yet");
     }
     world.lifecycle.backup = Some(ledger);

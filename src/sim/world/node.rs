@@ -7,7 +7,7 @@ use std::sync::Arc;
 
 use biplane_kernel::consensus::Recovered;
 use biplane_kernel::controller::{Boot, Controller, Input, View};
-use biplane_kernel::ledger::{Cluster, RULESET};
+use biplane_kernel::ledger::{Cluster, PREVIOUS_RULESET, RULESET};
 use biplane_model::{MemberId, Moment};
 
 use super::env::Env;
@@ -90,9 +90,9 @@ impl Node {
         Self {
             id,
             founders: env.cluster.members.keys().copied().collect(),
-            file: params.first_file(&env.cluster),
+            file: Arc::clone(&env.cluster),
             seat: place,
-            ruleset: if params.old_version { params.old_ruleset() } else { RULESET },
+            ruleset: if params.old_version { PREVIOUS_RULESET } else { RULESET },
             blank: false,
             controller: None,
             life: 0,

@@ -5,13 +5,12 @@ use std::time::Duration;
 
 use biplane_config::limits::TIMEOUT;
 use biplane_kernel::controller::Raise;
-use biplane_kernel::ledger::{Cluster, DATABASES_SINCE, Member};
+use biplane_kernel::ledger::{Cluster, Member};
 use biplane_model::{Address, MemberId, MemberName};
 
 use crate::cluster::{self, Shape};
 use crate::disk::{DiskLatency, Storage};
 use crate::distance::Distance;
-use crate::lifecycle::OLD_RULESET;
 use crate::network::NetworkConditions;
 use crate::queue::{MS, Micros};
 use crate::rng::{Rng, Stream};
@@ -96,11 +95,6 @@ impl Params {
         }
     }
 
-    /// Returns the newest ruleset of the old version. With a database, that is the first one with databases.
-    pub(crate) const fn old_ruleset(&self) -> u32 {
-        if self.shape.database.is_some() { DATABASES_SINCE } else { OLD_RULESET }
-    }
-
     /// Returns when a leader raises the ruleset.
     pub(super) fn raise(&self) -> Raise {
         match self.raise_after {
@@ -113,17 +107,6 @@ impl Params {
     /// Returns the cluster under test.
     pub fn cluster(&self) -> Arc<Cluster> {
         self.cluster.clone().unwrap_or_else(|| Arc::new(self.built_in()))
-    }
-
-    /// Returns the cluster file with which processes start. For the old version, it lacks the keys
-    /// that the version does not know.
-    pub(super) fn first_file(&self, cluster: &Arc<Cluster>) -> Arc<Cluster> {
-        if !self.old_version {
-            return Arc::clone(cluster);
-        }
-        let mut old = self.clone();
-        (old.shape.split, old.shape.wake, old.shape.users) = Default::default();
-        old.cluster()
     }
 
     /// Builds the built-in cluster. Its checks have a short timeout, except with distant sites,

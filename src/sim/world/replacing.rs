@@ -7,7 +7,7 @@
 use std::sync::Arc;
 
 use biplane_kernel::ledger::{
-    Cluster, Ledger, MEMBERS_SINCE, Member, MemberWish, NewFile, Replacement, ReplacementStep,
+    Cluster, Ledger, Member, MemberWish, NewFile, Replacement, ReplacementStep,
 };
 use biplane_model::MemberId;
 use biplane_model::mutants::{self, Mutant};
@@ -106,7 +106,7 @@ impl World {
     /// survive the loss of two.
     fn lose_disk(&mut self, place: usize) -> Result<(), &'static str> {
         let ledger = &self.replacements.newest;
-        if ledger.ruleset() < MEMBERS_SINCE || ledger.config().is_none() {
+        if ledger.config().is_none() {
             return Err("the cluster had not formed yet");
         }
         if !self.replacements.rests() || !self.spare_is_free() || place == self.spare() {

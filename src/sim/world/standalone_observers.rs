@@ -69,7 +69,7 @@ impl Processes {
         observer.wake_queued = Micros::MAX;
         let boot = ObserverBoot {
             me: observer.id,
-            cluster: env.params.first_file(&env.cluster),
+            cluster: std::sync::Arc::clone(&env.cluster),
             incarnation: observer.incarnation,
             certificate_until: None,
             seed,

@@ -6,7 +6,9 @@ use std::sync::Arc;
 
 use biplane_kernel::controller::View;
 use biplane_kernel::health::Verdict;
-use biplane_kernel::ledger::{Cluster, Evidence, FAILBACK, Ledger, ObserverState, ReplacementStep};
+use biplane_kernel::ledger::{
+    Cluster, Evidence, FAILBACK, Ledger, ObserverState, PREVIOUS_RULESET, ReplacementStep,
+};
 use biplane_kernel::switchover::{Kind, State};
 use biplane_model::{
     AskId, DrillId, GroupName, MemberId, MemberName, NotifyName, PlaneName, Route, ServiceName,
@@ -18,7 +20,6 @@ use crate::certificates::Step;
 use crate::counts::{Class, Counts};
 use crate::database::DatabaseFact;
 use crate::holders::holder_name;
-use crate::lifecycle::OLD_RULESET;
 use crate::queue::{MS, Micros, SECOND};
 use crate::rest::is_guaranteed;
 
@@ -316,7 +317,7 @@ impl Watch {
                 counts.see(Class::ConfiguredInMidSwitch);
             }
             let before = std::mem::replace(&mut self.ruleset, view.ledger.ruleset());
-            if before >= OLD_RULESET && self.ruleset > before {
+            if before >= PREVIOUS_RULESET && self.ruleset > before {
                 counts.see(Class::Upgraded);
                 self.mark(at, Mark::Upgraded);
             }

@@ -13,7 +13,7 @@ use std::time::Duration;
 use biplane_config::parse_cluster;
 use biplane_kernel::lease::{Enforcement, Exclusive, GroupLease, Holder, Proof, Run, Terms};
 use biplane_kernel::ledger::{
-    Command, Envelope, FORMAT, FenceProof, LEASES_SINCE, Ledger, Move, RequestKey, SwitchCommand,
+    Command, Envelope, FORMAT, FenceProof, Ledger, Move, RequestKey, SwitchCommand,
 };
 use biplane_kernel::switchover::{Event, Kind, State as Saga};
 use biplane_model::{
@@ -145,7 +145,7 @@ impl LedgerCache {
     pub(crate) fn new(terms: Terms) -> (Self, u32) {
         let book = Self { pages: Interner::new(), ledgers: Memo::new(), known: Memo::new() };
         let mut ledger = Ledger::default();
-        log(&mut ledger, vec![Command::Raise { ruleset: LEASES_SINCE }]);
+        log(&mut ledger, vec![Command::Raise { ruleset: 4 }]);
         log(&mut ledger, vec![Command::Configure(Box::new(cluster(terms)))]);
         let up = || [(ServiceName::new("web").expect("a good name"), StatePair::from("uu"))];
         let report = |observer| Command::Report {

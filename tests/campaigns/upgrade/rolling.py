@@ -14,7 +14,6 @@ import re
 import sys
 import threading
 import time
-from datetime import datetime
 from pathlib import Path
 
 from lab import AGENTS, API, GATEWAYS, Lab, other, say, through_dns, through_gateway
@@ -28,12 +27,6 @@ FULL, QUICK = Size(500, ["a", "c"]), Size(100, ["a"])
 # Members compare digests of their states at each multiple of this index.
 DIGEST_ENTRIES = 64
 ALARMING = re.compile("holds another state|not that of a majority|differs from the majority|no part in consensus|cannot read|panicked")
-# The other controllers learn of a downgrade from the downgraded controller's first heartbeat. Until
-# then, they may send reports that the old version drops.
-DROPPED_REPORT = "sent a frame that this version cannot read"
-DOWNGRADE_SECONDS = 3
-# From this ruleset on, a restored exclusive group starts only when two people have confirmed that the old cluster is off.
-CERTIFIED_RESTORES_SINCE = 9
 # Less than `election_min`, so that the pause starts no election.
 PAUSE_SECONDS = 0.4
 
@@ -98,8 +91,6 @@ class Upgrade:
         self.ordered = collections.Counter()
         self.rounds = 0
         self.old_ruleset = cluster.api("/v1/status")["ruleset"]
-        # Until the new program has a ruleset of its own, the controllers cannot tell the two apart.
-        self.has_new_ruleset = self.checked()["knows"] > self.old_ruleset
 
     def replace(self, name, binary):
         say(f"{'upgrading' if binary is self.new else 'taking back'} {name}")
@@ -184,9 +175,8 @@ class Upgrade:
                 self.hand_over_to(leaders)
                 self.exercise(f"{len(new)} of 3 upgraded, {version} leader")
             upgraded = {seen["name"] for seen in self.checked()["controllers"] if seen["upgraded"]}
-            require(upgraded == new or not self.has_new_ruleset, f"upgrade check takes {upgraded} for upgraded, not {new}")
-        if self.has_new_ruleset:
-            self.cluster.command("upgrade", "finish", binary=self.new, code=1)
+            require(upgraded == new, f"upgrade check takes {upgraded} for upgraded, not {new}")
+        self.cluster.command("upgrade", "finish", binary=self.new, code=1)
         self.require_old_ruleset()
         for name in [*reversed(members), "edge-2"]:
             self.replace(name, self.old)
@@ -210,12 +200,7 @@ class Upgrade:
     def run(self, first_upgraded):
         cluster = self.cluster
         self.half_way_and_back(first_upgraded)
-        if self.has_new_ruleset:
-            self.upgrade_controllers_and_finish()
-        else:
-            for member in API:
-                self.replace(member, self.new)
-            cluster.command("backup", "before.backup", binary=self.new)
+        self.upgrade_controllers_and_finish()
         self.exercise("finished, with old gateways, agents and command line")
         cluster.binary = self.new
         for name in GATEWAYS:
@@ -236,17 +221,11 @@ class Upgrade:
         cluster.stop(*API)
         routes = ["--look", "cluster/a/data", "--routes", "newest"]
         cluster.command("restore", "before.backup", "cluster/back", "--authority", "cluster", "--keep-ruleset", *routes)
-        for member in API:
-            (cluster.dir / member).rename(cluster.dir / f"{member}.upgraded")
-            (cluster.dir / "back" / member).rename(cluster.dir / member)
-        (cluster.dir / "back/cluster.toml").replace(cluster.dir / "cluster.toml")
+        cluster.adopt(cluster.dir / "back")
         cluster.binary = self.old
         cluster.start_serving(self.old, *API)
-        if self.old_ruleset < CERTIFIED_RESTORES_SINCE:
-            cluster.command("switch", "db", "--to", planes["db"], "--forced", "--reason", "the old controllers are off")
-        else:
-            cluster.certify_fenced("db", other(planes["db"]), "the old controllers are off")
-            until("db to start", lambda: not cluster.group("db").get("switchover"))
+        cluster.certify_fenced("db", other(planes["db"]), "the old controllers are off")
+        until("db to start", lambda: not cluster.group("db").get("switchover"))
         groups = cluster.api("/v1/status")["groups"]
         require({group["name"]: group["plane"] for group in groups} == planes, "the restore moved a group")
         require({*map(through_dns, API), *map(through_gateway, GATEWAYS)} == {planes["shop"]}, "the restore moved users")
@@ -255,24 +234,8 @@ class Upgrade:
 
 
 def alarming_lines(cluster):
-    def at(line):
-        return datetime.fromisoformat(line[:26]).timestamp()
-
-    found = []
-    for log in sorted(cluster.processes.dir.glob("*.log")):
-        # Tolerate dropped reports until shortly after a restarted controller learns of the leader.
-        # It sends no heartbeats before that, and first applies its log, which can take any time.
-        starts, joined = 0, None
-        for line in log.read_text().splitlines():
-            # This is a controller's first line. It reads frames before it logs that it has started.
-            if " starting member=" in line:
-                starts, joined = starts + 1, None
-            if joined is None and 'kind="leader"' in line:
-                joined = at(line)
-            restarted = DROPPED_REPORT in line and starts > 1 and (joined is None or at(line) - joined < DOWNGRADE_SECONDS)
-            if ALARMING.search(line) and not restarted:
-                found.append(f"{log.name}: {line}")
-    return found
+    logs = sorted(cluster.processes.dir.glob("*.log"))
+    return [f"{log.name}: {line}" for log in logs for line in log.read_text().splitlines() if ALARMING.search(line)]
 
 
 def one_round(old, new, size):

@@ -43,7 +43,6 @@ impl Client {
 
 /// Runs a command as the admin, retrying until it succeeds, and returns its standard output.
 pub(super) fn admin(world: &World, args: &[&str]) -> String {
-    // Token commands are refused until all members support the required ruleset.
     until(LIMIT, || {
         let mut command = Command::new(BIPLANE);
         let ended = command.args(args).env("BIPLANE_DIR", world.cluster_dir()).output().unwrap();

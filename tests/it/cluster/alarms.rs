@@ -124,7 +124,6 @@ fn asking(pager: &Pager) -> World {
         pager.address
     );
     let file = written(&world, &(text + &notify), &[("mode = \"auto\"", "mode = \"ask\"")]);
-    // The change is refused until all members support the required ruleset.
     until(LIMIT, || match world.biplane(&["config", "apply", &file, "--reason", "ask first"]) {
         (Some(0), _) => Ok(()),
         (_, output) => Err(output),

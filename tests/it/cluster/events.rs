@@ -100,7 +100,6 @@ fn events_follow_exits_when_its_pipe_is_closed() {
             &FreezeBody { on, reason: String::new(), for_ms: None, abort: false },
         )
     };
-    // Events are not stored until all members support the required ruleset.
     until(LIMIT, || {
         freeze(true)?;
         let kept = world.api().get("/v1/events")?;

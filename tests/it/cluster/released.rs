@@ -1,14 +1,17 @@
-//! Checks that data directories written by commit 6d0a95c still open with all their contents.
-//! `tests/campaigns/upgrade/record.py` recorded them.
+//! Checks that the data directories of every release open with all their contents.
+//! `tests/campaigns/upgrade/record.py` recorded them, and describes their stages.
 //!
 //! The members' addresses are part of the replicated state, so each test runs in its own network
 //! namespace. Certificates are generated for each run.
 
 use std::fs;
-use std::net::TcpListener;
+use std::io::{Read as _, Write as _};
+use std::net::{TcpListener, TcpStream};
 use std::process::{Command, Output};
 use std::time::Duration;
 
+use biplane_kernel::ledger::{Backup, PREVIOUS_RULESET, replay_store};
+use biplane_storage::{Survivor, read_backup};
 use serde_json::Value;
 
 use crate::evidence::TestDir;
@@ -17,6 +20,8 @@ use crate::room::in_own_namespaces;
 
 /// The members' names and API ports.
 const MEMBERS: [(&str, u16); 3] = [("a", 7401), ("b", 7402), ("c", 7403)];
+const AGENTS: [&str; 2] = ["db-east", "db-west"];
+const GATEWAY: &str = "127.0.0.1:7481";
 const STEP_TIMEOUT: Duration = Duration::from_secs(60);
 
 /// Response fields that are not stored. They depend on the running processes or the clock, or are
@@ -42,14 +47,26 @@ struct Released {
 }
 
 impl Released {
-    fn unpack(name: &str) -> Self {
-        let archive = format!("{}/tests/data/released/{name}.tar.xz", env!("CARGO_MANIFEST_DIR"));
+    fn unpack(commit: &str, stage: &str) -> Self {
+        let root = env!("CARGO_MANIFEST_DIR");
+        let archive = format!("{root}/tests/data/released/{commit}/{stage}.tar.xz");
         let dir = TestDir::new();
         succeed(Command::new("tar").args(["-xJf", &archive]).current_dir(&dir));
         let answers = fs::read(dir.path().join("answers.json")).unwrap();
         let released = Self { dir, answers: serde_json::from_slice(&answers).unwrap() };
         succeed(&mut released.biplane(&["init", "new", "--cluster-file", "cluster.toml"]));
-        for (member, _) in MEMBERS {
+        for name in AGENTS.into_iter().chain(["edge-1"]) {
+            fs::rename(
+                released.path(&format!("{name}.toml")),
+                released.path(&format!("new/{name}.toml")),
+            )
+            .unwrap();
+        }
+        // A controller that never started has no store.
+        for (member, _) in MEMBERS
+            .iter()
+            .filter(|(it, _)| released.dir.path().join(it).join("data/biplane.redb").exists())
+        {
             let data = released.path(&format!("new/{member}/data"));
             fs::remove_dir_all(&data).unwrap();
             fs::rename(released.path(&format!("{member}/data")), data).unwrap();
@@ -83,14 +100,112 @@ impl Released {
         until(STEP_TIMEOUT, || self.try_get(port, path))
     }
 
-    /// Starts the members, and listeners for the services that were up during the recording.
-    fn start(&self) -> [Running; 3] {
+    fn read_json(&self, file: &str) -> Option<Value> {
+        Some(serde_json::from_slice(&fs::read(self.path(file)).ok()?).unwrap())
+    }
+
+    fn group(&self, name: &str) -> Value {
+        let status = self.get(7401, "/v1/status");
+        let mut groups = status["groups"].as_array().unwrap().iter();
+        groups.find(|group| group["name"] == name).cloned().unwrap_or_default()
+    }
+
+    /// Starts the services that were up during the recording. Each answers with its address.
+    fn start_services(&self) {
         for address in fs::read_to_string(self.path("services.txt")).unwrap().lines() {
-            let listener = TcpListener::bind(address).unwrap();
-            std::thread::spawn(move || listener.incoming().for_each(drop));
+            let (listener, answer) = (TcpListener::bind(address).unwrap(), address.to_owned());
+            std::thread::spawn(move || {
+                for mut client in listener.incoming().flatten() {
+                    // A health check closes without reading.
+                    let _ = client.write_all(answer.as_bytes());
+                }
+            });
         }
+    }
+
+    /// Checks that the store of `a` gives, byte for byte, the state that a released program has rebuilt from it.
+    fn check_state(&self, stage: &str) {
+        let store = Survivor::open(self.path("new/a/data").as_ref()).unwrap().recovered;
+        assert!(stage != "compacted" || store.snapshot.is_some());
+        let (ledger, _) = replay_store(&store).unwrap();
+        let file = fs::read(self.path("state.backup")).unwrap();
+        let recorded = Backup::from_bytes(&file).unwrap();
+        let [new, old] =
+            [&ledger, &recorded.ledger].map(|it| String::from_utf8(it.to_bytes()).unwrap());
+        assert_eq!(new, old);
+        assert!(recorded.to_bytes() == file, "reading the backup has lost a field");
+    }
+
+    /// Starts the gateway, and checks that it serves its stored route while no controller runs.
+    fn start_gateway(&self) -> Running {
+        let gateway = Running::biplane(&["gateway", &self.path("new/edge-1.toml")]);
+        // The first release stored no routes.
+        if self.read_json("edge-1/routes.json").is_some() {
+            self.check_gateway(&self.answers["/v1/routes"]["routes"]["web"]);
+        }
+        gateway
+    }
+
+    fn check_gateway(&self, route: &Value) {
+        let expected = &route["upstream"][route["plane"].as_str().unwrap()];
+        until(STEP_TIMEOUT, || {
+            let mut answer = String::new();
+            let read =
+                TcpStream::connect(GATEWAY).and_then(|mut it| it.read_to_string(&mut answer));
+            if answer == *expected {
+                Ok(())
+            } else {
+                Err(format!("{read:?}: {answer}, not {expected}"))
+            }
+        });
+    }
+
+    /// Starts the agents, and checks that `db` runs where it was, or where it was moving to. No agent may forget a fence.
+    fn start_agents(&self) -> [Running; 2] {
+        let fenced = || {
+            AGENTS.map(|name| {
+                let epoch = self.read_json(&format!("{name}/fenced.json"))?["fenced"]["db"]
+                    .as_str()?
+                    .to_owned();
+                Some(epoch.parse::<biplane_model::Epoch>().unwrap())
+            })
+        };
+        let before = fenced();
+        let agents = AGENTS
+            .map(|name| Running::biplane(&["agent", &self.path(&format!("new/{name}.toml"))]));
+        let mut moves = self.answers["/v1/switchovers"].as_array().unwrap().iter();
+        let last = moves.find(|it| it["group"] == "db");
+        let plane = last.map_or("east", |it| it["to"].as_str().unwrap());
+        until(STEP_TIMEOUT, || {
+            let db = self.group("db");
+            let runs = db["plane"] == plane
+                && db["switchover"].is_null()
+                && db["lease"]["holders"]
+                    .as_array()
+                    .unwrap()
+                    .iter()
+                    .all(|it| it["acts"] == (it["plane"] == plane));
+            if runs { Ok(()) } else { Err(format!("{db:#}")) }
+        });
+        assert!(before.iter().zip(fenced()).all(|(before, now)| *before <= now), "{before:?}");
+        agents
+    }
+
+    /// Checks that an old ruleset was raised at once, and that its state is kept for a way back.
+    fn check_raised(&self) {
+        let was = self.answers["/v1/status"]["ruleset"].as_u64().unwrap();
+        assert_eq!(self.get(7401, "/v1/status")["ruleset"], PREVIOUS_RULESET);
+        if was < PREVIOUS_RULESET.into() {
+            let file = self.path(&format!("new/a/data/before-ruleset-{PREVIOUS_RULESET}.backup"));
+            let backup =
+                until(STEP_TIMEOUT, || read_backup(file.as_ref()).map_err(|why| why.to_string()));
+            assert_eq!(u64::from(backup.header.ruleset), was);
+        }
+    }
+
+    fn start(&self) -> [Running; 3] {
         let mut nodes = MEMBERS.map(|(member, _)| {
-            Running::biplane(&["node", &self.path(&format!("new/{member}/node.toml"))])
+            Running::biplane(&["controller", &self.path(&format!("new/{member}/controller.toml"))])
         });
         for (node, (_, port)) in nodes.iter_mut().zip(MEMBERS) {
             until(STEP_TIMEOUT, || {
@@ -121,13 +236,19 @@ impl Released {
         }
     }
 
-    fn check_answers(&self, port: u16) {
+    fn check_answers(&self, port: u16, stage: &str) {
         let mut faults = Vec::new();
         for (path, old) in self.answers.as_object().unwrap() {
             let (mut old, mut new) = (old.clone(), self.get(port, path));
             match path.as_str() {
                 // Skipped here, because `check_audit` checks that the audit log contains this hash.
                 "/v1/audit/head" => continue,
+                // The move goes on. `check_state` has compared these.
+                "/v1/status" | "/v1/routes" | "/v1/switchovers" | "/v1/months"
+                    if stage == "moving" =>
+                {
+                    continue;
+                }
                 "/v1/events" => (old, new) = common_events(&old["events"], &new["events"]),
                 // New alarms may open, because no agent runs and the last drill becomes overdue.
                 "/v1/alarms" => new.as_array_mut().unwrap().retain(|alarm| has_id(&old, alarm)),
@@ -141,16 +262,16 @@ impl Released {
 
     fn check_switch(&self) {
         let before = &self.answers["/v1/routes"]["routes"]["web"];
-        assert_eq!(before["plane"], "east");
-        until(STEP_TIMEOUT, || {
-            run(&mut self.biplane(&["switch", "shop", "--to", "west", "--dry-run"]))
-        });
-        succeed(&mut self.biplane(&["switch", "shop", "--to", "west"]));
+        let to = if before["plane"] == "east" { "west" } else { "east" };
+        let forced =
+            ["switch", "shop", "--to", to, "--forced", "--reason", "the plane may be excluded"];
+        succeed(&mut self.biplane(&forced));
         let (era, count) = before["epoch"].as_str().unwrap().split_once('.').unwrap();
         let next = format!("{era}.{}", count.parse::<u64>().unwrap() + 1);
         for (_, port) in MEMBERS {
             let route = &self.get(port, "/v1/routes")["routes"]["web"];
-            assert!(route["plane"] == "west" && route["epoch"] == next, "{route:#}");
+            assert!(route["plane"] == to && route["epoch"] == next, "{route:#}");
+            self.check_gateway(route);
         }
     }
 
@@ -217,42 +338,55 @@ fn compare(path: &str, old: &Value, new: &Value, faults: &mut Vec<String>) {
     }
 }
 
-/// Runs the checks that all archives share, and then `more`.
-fn opens(name: &str, more: impl FnOnce(&Released)) {
+fn opens(commit: &str, stage: &str) {
     crate::process::require_programs(&["curl", "xz"]);
-    let released = Released::unpack(name);
-    released.check_replay();
-    let mut nodes = released.start();
+    let released = Released::unpack(commit, stage);
+    released.check_state(stage);
+    if stage == "fresh" {
+        released.check_replay();
+    }
+    if stage == "compacted" && commit != "6d0a95c" {
+        let restore =
+            ["restore", "cluster.backup", "restored", "--authority", "new", "--routes", "backup"];
+        succeed(&mut released.biplane(&restore));
+    }
+    released.start_services();
+    let mut processes = vec![released.start_gateway()];
+    processes.extend(released.start());
+    released.check_raised();
     for (_, port) in MEMBERS {
-        released.check_answers(port);
+        released.check_answers(port, stage);
+    }
+    if !released.group("db").is_null() {
+        processes.extend(released.start_agents());
     }
     released.check_switch();
     released.check_audit();
-    more(&released);
-    for line in nodes.iter_mut().flat_map(Running::output_so_far) {
+    if released.answers["/v1/tokens"]["valid"].is_object() {
+        released.check_tokens();
+    }
+    for line in processes.iter_mut().flat_map(Running::output_so_far) {
         assert!(!line.contains("damaged") && !line.contains("another state"), "{line}");
     }
 }
 
-#[test]
-#[ignore = "needs namespaces, curl and xz"]
-fn opens_released_data_of_fresh_cluster() {
-    in_own_namespaces(|| opens("fresh", |_| {}));
+/// Declares a test for each stage of each release.
+macro_rules! releases {
+    ($($name:ident $commit:literal: $($stage:ident)*;)*) => {$(
+        mod $name {$(
+            #[test]
+            #[ignore = "needs namespaces, curl and xz"]
+            fn $stage() {
+                super::in_own_namespaces(|| super::opens($commit, stringify!($stage)));
+            }
+        )*}
+    )*};
 }
 
-#[test]
-#[ignore = "needs namespaces, curl and xz"]
-fn opens_released_data_of_killed_busy_cluster() {
-    in_own_namespaces(|| opens("busy", Released::check_tokens));
-}
-
-#[test]
-#[ignore = "needs namespaces, curl and xz"]
-fn opens_released_data_with_snapshot_after_ten_thousand_entries() {
-    in_own_namespaces(|| {
-        opens("long", |released| {
-            assert!(released.answers["/v1/audit/head"]["count"].as_u64() > Some(10_000));
-            released.check_tokens();
-        });
-    });
+releases! {
+    ruleset_7 "6d0a95c": fresh moving compacted unfinished;
+    ruleset_11 "1e29183": fresh moving compacted unfinished;
+    ruleset_12 "ede3ff92": fresh moving compacted unfinished;
+    ruleset_13 "9c50c772": fresh moving compacted unfinished;
+    ruleset_14 "18fb335a": fresh moving compacted unfinished restored;
 }

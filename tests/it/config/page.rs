@@ -11,8 +11,8 @@ use std::time::Duration;
 
 use biplane_api::Limits;
 use biplane_config::limits::{NUMBERS, TIMES, words};
-use biplane_io::{packet_filter, probe};
-use biplane_kernel::{consensus, controller, ledger};
+use biplane_io::packet_filter;
+use biplane_kernel::{consensus, controller, health, ledger};
 
 use super::keys::CHECK;
 
@@ -96,7 +96,7 @@ fn fixed(name: &str) -> Option<u64> {
         "api connections of an address" => api.connections_per_address,
         "api watchers" => api.watchers,
         "consoles" => api.consoles,
-        "body" => probe::limits::BODY_BYTES,
+        "body" => health::limits::BODY_BYTES,
         "configuration" => consensus::limits::PROPOSAL_BYTES,
         "configurations kept" => ledger::limits::CONFIGS_KEPT,
         "configurations kept in bytes" => ledger::limits::CONFIGS_BYTES,

@@ -123,7 +123,8 @@ impl Server for Dns {
     }
 
     fn serves(&self) -> Result<usize, String> {
-        let found = block_on(ask_addresses(self.address(), "shop.example.com", QUERY_TIMEOUT))?;
+        let found = block_on(ask_addresses(self.address(), "shop.example.com", QUERY_TIMEOUT))
+            .map_err(|error| error.to_string())?;
         // Count east's IPv6 address as east, so that it must move together with the IPv4 address.
         let text = format!("{found:?}").replace("2001:db8::20", IPS[EAST]);
         plane_in(&text, IPS)

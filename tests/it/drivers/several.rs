@@ -20,7 +20,8 @@ const ADMIN: [u16; 2] = [7501, 7502];
 
 fn answer(port: u16, address: &str) -> Result<(), String> {
     let server = ([127, 0, 0, 1], port).into();
-    let found = block_on(ask_addresses(server, "shop.example.com", Duration::from_secs(5)))?;
+    let found = block_on(ask_addresses(server, "shop.example.com", Duration::from_secs(5)))
+        .map_err(|error| error.to_string())?;
     let found = format!("{found:?}");
     if found.contains(address) { Ok(()) } else { Err(found) }
 }

@@ -110,7 +110,7 @@ alarm() {
 
 # Creates `prod` with the data directories of a released version.
 unpack_released() {
-    tar -xJf "$TREE/tests/data/released/fresh.tar.xz" && biplane init prod --cluster-file cluster.toml || return
+    tar -xJf "$TREE/tests/data/released/18fb335a/fresh.tar.xz" && biplane init prod --cluster-file cluster.toml || return
     for name in a b c; do rm -r "prod/$name/data" && mv "$name/data" "prod/$name/data" || return; done
     export BIPLANE_DIR=$PWD/prod
 }

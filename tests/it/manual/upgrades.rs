@@ -8,25 +8,21 @@ use super::tour::run_tour;
 pub(super) const TOUR: &[&[Step]] = &[&[
     Page("upgrades"),
     Do(". \"$TESTS/recovery.sh\" && unpack_released && start_nodes prod a b"),
-    Until("biplane status --all | grep 'ruleset 14 waits for c'"),
+    Until("biplane status --all | grep 'ruleset 15 waits for c'"),
     Until("{ biplane upgrade finish || true; } |& grep 'add --lost c'"),
     Do("start_nodes prod c"),
     Await("$ biplane status"),
     Await("upgrade check"),
     Do("echo 'nonsense = 1' > node.toml && ! biplane upgrade check node.toml"),
     Until("biplane upgrade check > said && ! grep warning said"),
-    Do(r#"sed '/^upstream/a front_door = "127.0.0.13:7490"' cluster.toml > door.toml"#),
-    Until("biplane config apply door.toml"),
-    Until("biplane upgrade check > said && grep 'warning: routes.web.* 127.0.0.13:7490' said"),
-    Until("biplane upgrade check --json | grep routes.web.front_door"),
-    Until("biplane backup --check prod/b/data/before-ruleset-14.backup | grep 'ruleset 7'"),
+    Until("biplane backup --check prod/b/data/before-ruleset-15.backup | grep 'ruleset 14'"),
     Await("$ biplane upgrade finish"),
     Until("biplane upgrade check > said && ! grep warning said"),
     Do("biplane events | grep 'admin finished the upgrade' && stop KILL a b c"),
     Run("--keep-ruleset"),
     InputOf("[upgrade]", "tee -a old/?/node.toml"),
     Do("start_nodes old a b c"),
-    Until("biplane status --all | grep 'from 7 to 14$'"),
+    Until("biplane status --all | grep 'from 14 to 15$'"),
 ]];
 
 #[test]

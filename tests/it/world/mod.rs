@@ -89,12 +89,6 @@ impl World {
         }
         world.start_gateway();
         world.wait_until_healthy(EAST);
-        // Wait for the ruleset to be raised. Commands of newer rulesets are refused until every
-        // member has reported that it supports them.
-        until(LIMIT, || {
-            let ruleset = world.api().get("/v1/status")?["ruleset"].as_u64();
-            if ruleset > Some(1) { Ok(()) } else { Err(format!("ruleset {ruleset:?}")) }
-        });
         world
     }
 

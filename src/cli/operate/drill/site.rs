@@ -113,7 +113,7 @@ pub(super) async fn start(
     ended(&until_ended(reach, id, json).await?)
 }
 
-/// Returns the stored drills, newest first. An older controller has none.
+/// Returns the stored drills, newest first. Empty if the request fails.
 pub(super) async fn all(reach: &Reach) -> Vec<SiteDrill> {
     reach.show(PATH).await.unwrap_or_default()
 }

@@ -16,7 +16,6 @@ use crate::controller::retry::backoff;
 use crate::controller::{Context, Effect, EffectId, Level, Receipt, ReceiptOutcome, Sink, limits};
 use crate::ledger::{
     Addressee, Alarm, AlarmKind, ChatService, Cluster, Command, Format, Ledger, Notice, Notify,
-    TEAMS_SINCE,
 };
 
 /// An event to log, if any. The caller prefixes the text with the receiver's name.
@@ -241,11 +240,8 @@ impl Receiver {
         let body = match format {
             Format::Alertmanager => {
                 let kept = cx.ledger.alarms_kept();
-                let is_merged = |it: &Alarm| {
-                    cx.ledger.ruleset() < TEAMS_SINCE && kept.covered.contains_key(&it.id)
-                };
                 let mut alarms = self.repeats(&kept.open);
-                alarms.retain(|it| addressee.gets(it, false) && !is_merged(it));
+                alarms.retain(|it| addressee.gets(it, false));
                 still_open(sender, &alarms, settings.alive.is_some())
             }
             Format::Template(_) => still_open(sender, &[], true),

@@ -19,7 +19,7 @@ use crate::controller::soft_state::SoftState;
 use crate::controller::{Context, limits};
 use crate::health::Verdict;
 use crate::ledger::{
-    Alarm, AlarmKind, Audience, Cluster, Condition, EVIDENCE_SINCE, Evidence, Ledger, Phase,
+    Alarm, AlarmKind, Audience, Cluster, Condition, Evidence, Ledger, Phase,
     limits as ledger_limits,
 };
 
@@ -38,7 +38,7 @@ impl Sites {
     /// Adds a condition for each lost site.
     pub(crate) fn look(&mut self, cx: &Context, soft: &SoftState, all: &mut Conditions) {
         let before = std::mem::take(self);
-        let config = cx.ledger.config().filter(|_| cx.ledger.ruleset() >= EVIDENCE_SINCE);
+        let config = cx.ledger.config();
         let Some(config) = config else { return };
         for name in config.sites().into_keys() {
             let site = Site { cx, soft, config, name };
@@ -117,11 +117,7 @@ pub(super) fn with_site(ledger: &Ledger, site: &SiteName, text: Reason) -> Reaso
         config.planes.iter().all(|plane| plane.site != *site)
             && config.all_observers().filter(|(.., at)| *at == site).count() == 1
     });
-    if alone && ledger.ruleset() >= EVIDENCE_SINCE {
-        text.with_detail(reasons::only_observer_at(site))
-    } else {
-        text
-    }
+    if alone { text.with_detail(reasons::only_observer_at(site)) } else { text }
 }
 
 /// Returns the text of a `site-lost` alarm for a receiver that serves only some groups, so that it

@@ -40,7 +40,7 @@ use crate::controller::users::alarm::conditions_of_users;
 use crate::controller::users::vanished::conditions_of_vanished;
 use crate::controller::view::show::denied;
 use crate::controller::{Context, limits};
-use crate::ledger::{AlarmKind, AskState, DRILLS_SINCE, Evidence, GroupState, KINDS_SINCE, Ledger};
+use crate::ledger::{AlarmKind, AskState, Evidence, GroupState, Ledger};
 use crate::policy::{Decision, Hold};
 use crate::switchover::State;
 
@@ -90,9 +90,6 @@ impl AlarmSources<'_> {
         self.soft.upkeep.conditions(self.cx, &mut all);
         self.soft.raising.conditions(self.cx, &mut all);
         advice::conditions(&self.cx.ledger, self.soft.comparing.learned(), &mut all);
-        // An older controller would refuse the whole entry if it contained an unknown kind.
-        let ruleset = self.cx.ledger.ruleset();
-        all.0.retain(|(kind, _), _| kind.needs_ruleset() <= ruleset);
         all
     }
 
@@ -154,9 +151,8 @@ impl AlarmSources<'_> {
             let subject = format!("shift of {group}");
             all.add(AlarmKind::Stuck, &subject, text).group = Some(group);
         }
-        let known = self.cx.ledger.ruleset() >= KINDS_SINCE;
         // A standby that fails under a cut ends the drill, and that has an alarm of its own.
-        let known = known && self.cx.ledger.site_drill().is_none_or(|it| it.cut.is_none());
+        let known = self.cx.ledger.site_drill().is_none_or(|it| it.cut.is_none());
         for group in self.standby.missing().iter().take(limits::HELD_LOOKED_AT) {
             if let Some(text) = standby_down_reason(&self.cx.ledger, group).filter(|_| known) {
                 all.add_of_group(AlarmKind::Standby, group, text);
@@ -251,7 +247,7 @@ impl AlarmSources<'_> {
         let wall = self.cx.wall_now();
         let reports = self.soft.paths.reports();
         let expiries = Expiries { config, reports, me: self.cx.me, now: self.cx.now, wall };
-        expiries.conditions(self.cx.ledger.ruleset(), all);
+        expiries.conditions(all);
         for (id, known, site) in config.all_observers() {
             let id = &id;
             let name = known.as_str();
@@ -341,11 +337,8 @@ impl AlarmSources<'_> {
         for (controller, group, text) in self.dns_behind.troubles(&self.cx.ledger) {
             all.add(AlarmKind::DnsBehind, &controller, text).group = Some(group);
         }
-        // An older controller would not know this kind of alarm.
-        let known = self.cx.ledger.ruleset() >= DRILLS_SINCE;
-        let agents =
-            known.then(|| self.soft.holders.listener(self.cx).agents_in_trouble(&self.cx.ledger));
-        for (subject, (group, text)) in agents.unwrap_or_default() {
+        let agents = self.soft.holders.listener(self.cx).agents_in_trouble(&self.cx.ledger);
+        for (subject, (group, text)) in agents {
             all.add(AlarmKind::Agent, &subject, text).group = Some(group);
         }
         for (group, text) in overdue_drills(self.cx) {

@@ -7,13 +7,13 @@ use super::conditions::Conditions;
 use super::database::is_fork;
 use crate::controller::paths::survey::Survey;
 use crate::controller::{Action, Context, Refusal, RefusalKind};
-use crate::ledger::{ARBITER_SINCE, AlarmKind, Condition, Ledger};
+use crate::ledger::{AlarmKind, Condition, Ledger};
 
 /// Maximum number of absences that the ticket names.
 const NAMED: usize = 8;
 
 pub(crate) fn explain_by_work(cx: &Context, survey: &Survey<'_>, all: &mut Conditions) {
-    let Some(config) = cx.ledger.config().filter(|_| cx.ledger.ruleset() >= ARBITER_SINCE) else {
+    let Some(config) = cx.ledger.config() else {
         return;
     };
     for site in config.sites().into_keys() {

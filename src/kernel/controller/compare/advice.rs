@@ -9,7 +9,7 @@ use super::learned::Learned;
 use super::shown::{Advice, MeasuredBy};
 use crate::controller::alarm::conditions::Conditions;
 use crate::insight::{Finding, Signal};
-use crate::ledger::{AlarmKind, ApprovalRequest, Cluster, Evidence, INSIGHT_SINCE, Ledger};
+use crate::ledger::{AlarmKind, ApprovalRequest, Cluster, Evidence, Ledger};
 use crate::switchover::Switchover;
 
 /// Whether a switchover would help (`None` if unknown), and the explanation.
@@ -145,7 +145,7 @@ pub(crate) fn for_request(
     learned: &Learned,
     ask: &ApprovalRequest,
 ) -> Vec<Reason> {
-    if ask.certifies.is_some() || ledger.ruleset() < INSIGHT_SINCE {
+    if ask.certifies.is_some() {
         return Vec::new();
     }
     let advice = now(ledger, learned, &ask.group).map(|SwitchAdvice(_, text)| text);

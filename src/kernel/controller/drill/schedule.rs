@@ -9,7 +9,7 @@ use serde::{Deserialize, Serialize};
 
 use crate::controller::{Context, Sink, limits};
 use crate::drill::RegularDrill;
-use crate::ledger::{Command, DRILLS_SINCE, FreezeWindow, KINDS_SINCE};
+use crate::ledger::{Command, FreezeWindow};
 use crate::schedule::Schedule;
 
 /// Time after which a scheduled drill or freeze window is proposed again if it has not reached the
@@ -54,15 +54,12 @@ impl Schedules {
         let regular = |name: &GroupName| config.groups.get(name)?.drill.as_ref();
         self.groups.retain(|name, _| regular(name).is_some());
         self.freezes.retain(|name, _| config.freezes.contains_key(name));
-        if cx.ledger.ruleset() >= KINDS_SINCE {
-            for (name, window) in &config.freezes {
-                let begun = self.freeze_due(cx, name, window);
-                begun.into_iter().for_each(|command| out.propose(command));
-            }
+        for (name, window) in &config.freezes {
+            let begun = self.freeze_due(cx, name, window);
+            begun.into_iter().for_each(|command| out.propose(command));
         }
         // A drill moves users, so unlike a freeze it waits while the controllers' clocks disagree.
-        if cx.ledger.ruleset() < DRILLS_SINCE || !cx.clocks_agree_within(limits::SCHEDULE_CLOCKS_MS)
-        {
+        if !cx.clocks_agree_within(limits::SCHEDULE_CLOCKS_MS) {
             return;
         }
         for name in config.groups.keys() {

@@ -18,9 +18,7 @@ use crate::drill::{
     AddressFamily, CarriedLoad, Cut, CutExtent, CutScope, PageCopies, PageResult, Pages, SiteDrill,
     SiteDrillKind, SiteDrillState as State,
 };
-use crate::ledger::{
-    ARBITER_SINCE, AlarmKind, Command, Evacuation, Ledger, STANDBY_SINCE, StandbyNews,
-};
+use crate::ledger::{AlarmKind, Command, Evacuation, Ledger, StandbyNews};
 use crate::schedule::Schedule;
 
 /// An agent that is silent for this long is about to lose its cut.
@@ -39,7 +37,7 @@ pub(crate) struct SiteWatch {
 
 impl SiteWatch {
     pub(crate) fn watch(&mut self, cx: &Context, out: &mut Sink, soft: &SoftState) {
-        let Some(survey) = soft.survey(cx).filter(|_| cx.ledger.ruleset() >= STANDBY_SINCE) else {
+        let Some(survey) = soft.survey(cx) else {
             return;
         };
         let mut news = Vec::from_iter(served_worse(cx, &soft.served));
@@ -83,7 +81,7 @@ fn about_cut(
             agents: confirming.into_iter().cloned().collect_set(),
             by_hook: agents.iter().any(|it| !it.report.watches),
             hosts_without_agent: survey.hosts_without_agent(&drill.plane),
-            extent: survey.cut_order(&drill.plane).filter(|_| has_scope(cx)).map(|order| {
+            extent: survey.cut_order(&drill.plane).map(|order| {
                 let is_proved =
                     |family: &_| agents.iter().all(|it| it.report.proved.contains(family));
                 let proved = AddressFamily::ALL.into_iter().filter(is_proved).collect_set();
@@ -109,11 +107,6 @@ fn about_cut(
     })
 }
 
-/// Returns whether every controller can read what ruleset 14 adds to the record of a drill.
-fn has_scope(cx: &Context) -> bool {
-    cx.ledger.ruleset() >= ARBITER_SINCE
-}
-
 /// Returns the pages whose result in this round differs from the drill's record.
 fn changed_pages(cx: &Context, soft: &SoftState, drill: &SiteDrill, cut: Cut) -> Pages<PageResult> {
     let mut of_gateways: BTreeMap<(&GroupName, &String), Vec<PageCopies>> = BTreeMap::new();
@@ -126,10 +119,7 @@ fn changed_pages(cx: &Context, soft: &SoftState, drill: &SiteDrill, cut: Cut) ->
     let mut judged: usize = drill.pages.values().map(BTreeMap::len).sum();
     let mut changed = Pages::new();
     for ((group, path), copies) in of_gateways {
-        let result = match PageCopies::together(&copies).result(cut.scope) {
-            PageResult::Slow { .. } if !has_scope(cx) => PageResult::Fails { status: None },
-            result => result,
-        };
+        let result = PageCopies::together(&copies).result(cut.scope);
         let is_news = if drill.state == State::Searching {
             let page = drill.broken.get(group).and_then(|pages| pages.get(path));
             page.is_some_and(|page| page.latest != Some(result))

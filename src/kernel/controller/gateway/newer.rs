@@ -9,7 +9,7 @@ use biplane_model::{Epoch, GatewayName, GroupName, reasons};
 use super::registry::{EpochsAhead, Gateways};
 use crate::controller::alarm::conditions::Conditions;
 use crate::controller::{Sink, limits};
-use crate::ledger::{AlarmKind, Command, Ledger, WATCHED_SINCE};
+use crate::ledger::{AlarmKind, Command, Ledger};
 
 /// Returns the gateways that are still ahead, by name, each with the cluster's own epoch.
 fn all_newer<'a>(
@@ -44,9 +44,6 @@ pub(crate) fn outrank_newer(
     gateways: &Gateways,
     raised: &BTreeSet<String>,
 ) {
-    if ledger.ruleset() < WATCHED_SINCE {
-        return;
-    }
     let has_alarm = |name: &GatewayName| {
         let open = ledger.alarms_kept().about(AlarmKind::Ahead, name.as_str());
         open.is_some() || raised.contains(name.as_str())

@@ -6,7 +6,7 @@ use serde::{Deserialize, Serialize};
 
 use crate::controller::member::cluster_file::ClusterFile;
 use crate::controller::{Context, Level, Sink, limits};
-use crate::ledger::{Command, RECONFIGURE_SINCE};
+use crate::ledger::Command;
 
 #[derive(Clone, Debug, Default, Serialize, Deserialize)]
 pub(super) struct Bootstrap {
@@ -28,8 +28,8 @@ impl Bootstrap {
         if needed > cx.ledger.ruleset() {
             if !std::mem::replace(&mut self.waits_for_all, true) {
                 let text = format!(
-                    "the cluster file needs ruleset {needed}: it takes effect when every controller has reported and runs a \
-                     version that supports it"
+                    "the cluster file needs ruleset {needed}: it takes effect when every controller runs a version \
+                     that supports it"
                 );
                 out.event(Level::Warn, "config", None, text);
             }
@@ -46,7 +46,6 @@ impl Bootstrap {
         let version = cx.ledger.config_version();
         if version == 0
             || cx.ledger.configs().contains_key(&version)
-            || cx.ledger.ruleset() < RECONFIGURE_SINCE
             || cx.now < self.text_at
             || file.text().is_empty()
             || file.differs()

@@ -50,10 +50,7 @@ use super::users::outages::UserOutages;
 use super::users::way_in::{propose_ways_in, propose_withdrawals};
 use super::{Context, Level, Receipt, Sink, limits};
 use crate::consensus::Consensus;
-use crate::ledger::{
-    ALARMS_SINCE, AlarmKind, Command, EVIDENCE_SINCE, Ledger, MemberCommand,
-    limits as ledger_limits,
-};
+use crate::ledger::{AlarmKind, Command, Ledger, MemberCommand, limits as ledger_limits};
 use crate::switchover::{State, Switchover};
 
 /// Dispatches time, receipts and applied entries to the components that only a leader runs.
@@ -211,7 +208,7 @@ impl Leader {
         if !self.alarming.begin_check(cx) {
             return;
         }
-        if cx.ledger.ruleset() < ALARMS_SINCE || cx.ledger.config().is_none() {
+        if cx.ledger.config().is_none() {
             return;
         }
         self.office.tick_if_timer_due(cx, out);
@@ -239,9 +236,7 @@ impl Leader {
             propose_ways_in(cx, out, &survey);
             propose_withdrawals(cx, out, &survey);
         }
-        if let Some(inspector) =
-            soft.inspector(cx).filter(|_| cx.ledger.ruleset() >= EVIDENCE_SINCE)
-        {
+        if let Some(inspector) = soft.inspector(cx) {
             self.path_alarms.inspect(&inspector);
         }
         let mut conditions = AlarmSources {
@@ -261,7 +256,6 @@ impl Leader {
             path_alarms: &self.path_alarms,
         }
         .conditions();
-        self.rewinding.conditions(cx, &mut conditions);
         self.sites.look(cx, soft, &mut conditions);
         if let Some(survey) = soft.survey(cx) {
             crate::controller::alarm::work::explain_by_work(cx, &survey, &mut conditions);

@@ -9,7 +9,7 @@ use crate::consensus::{Consensus, Membership, NotProposed};
 use crate::controller::lease::waits::LeaseWaits;
 use crate::controller::member::proposals::Proposals;
 use crate::controller::{Context, Level, Measure, Output, Sink, limits};
-use crate::ledger::{self, ARBITER_SINCE, Command, Envelope, FORMAT, Ledger};
+use crate::ledger::{self, Command, Envelope, FORMAT, Ledger};
 
 #[derive(Clone, Debug, Default, Serialize, Deserialize)]
 pub(super) struct Office {
@@ -175,10 +175,8 @@ impl Office {
             if commands.is_empty() {
                 continue;
             }
-            commands.iter_mut().for_each(|it| it.convert_reasons(cx.ledger.form()));
             let allowance_ms = whole_ms(cx.speeds.allowance());
-            let is_slow = allowance_ms > 0 && cx.ledger.ruleset() >= ARBITER_SINCE;
-            commands.extend(is_slow.then_some(Command::Slow { allowance_ms }));
+            commands.extend((allowance_ms > 0).then_some(Command::Slow { allowance_ms }));
             let mut envelope =
                 Envelope { format: FORMAT, at, wall: cx.wall_for_log(), by: cx.me, commands };
             let taken = consensus.propose(envelope.encode());

@@ -8,7 +8,6 @@ use biplane_model::{Collect as _, GroupName, Moment};
 use serde::{Deserialize, Serialize};
 
 use super::contacts::HolderLiveness;
-use crate::controller::member::peers::Peers;
 use crate::controller::peer::PeerMessage;
 use crate::controller::{Action, Context, HolderContacts, Refusal, RefusalKind, Sink, limits};
 use crate::lease::limits::{GROUPS_TOGETHER, RUNS_TOGETHER};
@@ -16,7 +15,7 @@ use crate::lease::{
     GroupLease, Holder, RegisteredHolder, Registration, RegistrationState, Renewal, RenewalReply,
     Run, answer,
 };
-use crate::ledger::{DRILLS_SINCE, Ledger};
+use crate::ledger::Ledger;
 
 /// The last contact with each holder, and the contacts not yet shared with the other controllers.
 #[derive(Clone, Debug, Default, Serialize, Deserialize)]
@@ -61,7 +60,7 @@ impl Holders {
 
     /// Forgets unregistered holders and shares new contacts with the other controllers. Called
     /// whenever this controller sends its periodic status message.
-    pub(crate) fn report_to_controllers(&mut self, cx: &Context, out: &mut Sink, peers: &Peers) {
+    pub(crate) fn report_to_controllers(&mut self, cx: &Context, out: &mut Sink) {
         let unreported = std::mem::take(&mut self.unreported);
         if self.contacts.0.is_empty() {
             return;
@@ -75,8 +74,7 @@ impl Holders {
         if unreported.is_empty() {
             return;
         }
-        let frame = PeerMessage::Holders(unreported.into_iter().collect()).encode();
-        peers.broadcast_since(cx, out, DRILLS_SINCE, &frame);
+        out.broadcast(cx, &PeerMessage::Holders(unreported.into_iter().collect()));
     }
 
     /// Called when a group's lease changes. A newly registered holder has just contacted some
@@ -239,7 +237,7 @@ mod tests {
         }
         assert!(holders.contacts.0.keys().eq([&known]));
         holders.on_holders(&f.cx, vec![unknown]);
-        holders.report_to_controllers(&f.cx, &mut f.out, &Peers::default());
+        holders.report_to_controllers(&f.cx, &mut f.out);
         assert!(holders.contacts.0.keys().eq([&known]));
     }
 }

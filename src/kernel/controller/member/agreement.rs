@@ -11,6 +11,7 @@ use biplane_model::{MemberId, Moment};
 use serde::{Deserialize, Serialize};
 
 use super::peers::Peers;
+use crate::consensus::Consensus;
 use crate::controller::peer::PeerMessage;
 use crate::controller::{Context, Level, Sink, limits};
 use crate::ledger::{Command, Envelope, FORMAT, Ledger};
@@ -25,13 +26,21 @@ pub(crate) struct Agreement {
     ruleset: u32,
     /// When the leader may next propose a newer ruleset.
     raise_at: Moment,
+    /// The term in which this controller has proposed the raise that must precede its decisions.
+    first_raise_term: u64,
     /// Whether this controller has stopped applying entries.
     halted: bool,
 }
 
 impl Agreement {
     pub(crate) const fn knowing(ruleset: u32) -> Self {
-        Self { digests: BTreeMap::new(), ruleset, raise_at: Moment::ZERO, halted: false }
+        Self {
+            digests: BTreeMap::new(),
+            ruleset,
+            raise_at: Moment::ZERO,
+            first_raise_term: 0,
+            halted: false,
+        }
     }
 
     pub(crate) const fn ruleset(&self) -> u32 {
@@ -159,6 +168,24 @@ impl Agreement {
     fn halt(&mut self, why: String) -> Result<(), String> {
         self.halted = true;
         Err(why)
+    }
+
+    /// Proposes `ruleset` once in this term, for a leader that may not decide anything before it.
+    pub(crate) fn raise_first(&mut self, cx: &Context, consensus: &mut Consensus, ruleset: u32) {
+        if self.first_raise_term == consensus.term() {
+            return;
+        }
+        // The entry advances no ledger time, so no timer expires under the old rules.
+        let envelope = Envelope {
+            format: FORMAT,
+            at: cx.ledger.time(),
+            wall: cx.cluster_time().unwrap_or_else(|| cx.ledger.wall()),
+            by: cx.me,
+            commands: vec![Command::Raise { ruleset }],
+        };
+        if consensus.propose(envelope.encode()).is_ok() {
+            self.first_raise_term = consensus.term();
+        }
     }
 
     /// Proposes the newest ruleset that every controller supports, if it is above the active one.

@@ -6,15 +6,12 @@ use std::collections::BTreeMap;
 use biplane_model::{MemberId, Moment, reasons};
 use serde::{Deserialize, Serialize};
 
-use super::peers::Peers;
 use crate::controller::alarm::conditions::Conditions;
 use crate::controller::credential_report::{CredentialReport, Login};
 use crate::controller::peer::PeerMessage;
 use crate::controller::{Context, Sink, limits};
 use crate::ledger::AlarmKind;
 
-/// First ruleset in which controllers understand [`CredentialReport`].
-const REPORTS_SINCE: u32 = 9;
 const DAY_MS: u64 = 86_400_000;
 
 /// The reports of all controllers.
@@ -28,16 +25,10 @@ pub(crate) struct Credentials {
 impl Credentials {
     /// Stores this controller's report and sends it at once. If that frame is lost, the report is
     /// repeated with the next periodic status message, or the old one expires.
-    pub(crate) fn on_own(
-        &mut self,
-        cx: &Context,
-        out: &mut Sink,
-        peers: &Peers,
-        report: CredentialReport,
-    ) {
+    pub(crate) fn on_own(&mut self, cx: &Context, out: &mut Sink, report: CredentialReport) {
         self.own = report;
         self.own.logins.truncate(limits::LOGINS_REPORTED);
-        self.send(cx, out, peers);
+        self.send(cx, out);
     }
 
     pub(crate) fn on_report(&mut self, cx: &Context, from: MemberId, mut report: CredentialReport) {
@@ -47,15 +38,14 @@ impl Credentials {
     }
 
     /// Repeats this controller's report, unless it is empty.
-    pub(crate) fn report_to_controllers(&self, cx: &Context, out: &mut Sink, peers: &Peers) {
+    pub(crate) fn report_to_controllers(&self, cx: &Context, out: &mut Sink) {
         if self.own != CredentialReport::default() {
-            self.send(cx, out, peers);
+            self.send(cx, out);
         }
     }
 
-    fn send(&self, cx: &Context, out: &mut Sink, peers: &Peers) {
-        let frame = PeerMessage::Credentials(self.own.clone()).encode();
-        peers.broadcast_since(cx, out, REPORTS_SINCE, &frame);
+    fn send(&self, cx: &Context, out: &mut Sink) {
+        out.broadcast(cx, &PeerMessage::Credentials(self.own.clone()));
     }
 
     pub(crate) fn conditions(&self, cx: &Context, all: &mut Conditions) {

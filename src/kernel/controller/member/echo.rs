@@ -10,7 +10,6 @@ use super::distances::ECHO;
 use super::peers::Peers;
 use crate::controller::peer::PeerMessage;
 use crate::controller::{Context, Sink, limits};
-use crate::ledger::EVIDENCE_SINCE;
 
 /// The group name used in measurements. If such a group exists, the response is merely larger.
 const ECHO_GROUP: &str = "round-trip";
@@ -21,7 +20,7 @@ pub(crate) fn measure(cx: &mut Context, out: &mut Sink, peers: &Peers) {
     let due = cx.now >= cx.distances.due;
     if due {
         cx.distances.due = cx.now + limits::CARD;
-        share(cx, out, peers);
+        share(cx, out);
     }
     for other in peers.last_contact().keys().filter(|id| !peers.is_silent(cx, **id)) {
         if due || !cx.distances.own.get(other).is_some_and(RoundTrip::is_settled) {
@@ -33,10 +32,9 @@ pub(crate) fn measure(cx: &mut Context, out: &mut Sink, peers: &Peers) {
 }
 
 /// Sends this controller's estimates to the others, so that each can show all pairs of sites.
-fn share(cx: &Context, out: &mut Sink, peers: &Peers) {
+fn share(cx: &Context, out: &mut Sink) {
     if let Some(row) = cx.distances.table().get(&cx.me) {
-        let frame = PeerMessage::RoundTrips(row.clone()).encode();
-        peers.broadcast_since(cx, out, EVIDENCE_SINCE, &frame);
+        out.broadcast(cx, &PeerMessage::RoundTrips(row.clone()));
     }
 }
 

@@ -11,7 +11,7 @@ use crate::controller::CarrierKind;
 use crate::controller::alarm::conditions::Conditions;
 use crate::controller::member::health::days_left;
 use crate::controller::paths::received::PathReports;
-use crate::ledger::{AlarmKind, Cluster, OPERATIONS_SINCE};
+use crate::ledger::{AlarmKind, Cluster};
 
 /// One controller's knowledge of certificates at one moment.
 pub(crate) struct Expiries<'a> {
@@ -110,10 +110,8 @@ impl Expiries<'_> {
     }
 
     /// Adds a condition for each of [`Self::others`], and one that pages if users are about to fail.
-    pub(crate) fn conditions(&self, ruleset: u32, all: &mut Conditions) {
+    pub(crate) fn conditions(&self, all: &mut Conditions) {
         for (subject, text) in self.others() {
-            // An older controller cannot render these reasons.
-            let text = if ruleset >= OPERATIONS_SINCE { text } else { text.to_string().into() };
             all.add(AlarmKind::Certificate, &subject, text);
         }
         for report in self.reports.carriers(self.now).filter(|it| it.kind == CarrierKind::Gateway) {
@@ -231,7 +229,7 @@ mod tests {
         let subjects: Vec<String> = expiries(&f).others().into_keys().collect();
         assert_eq!(subjects, ["files of gateway edge", "listener shop of edge"]);
         let mut all = Conditions::default();
-        expiries(&f).conditions(f.cx.ledger.ruleset(), &mut all);
+        expiries(&f).conditions(&mut all);
         let pages = all.0.into_keys().filter(|(kind, _)| kind.wakes());
         assert_eq!(
             Vec::from_iter(pages),

@@ -12,13 +12,8 @@ use biplane_model::{
 };
 use serde::{Deserialize, Serialize};
 
-use super::peers::Peers;
 use crate::controller::peer::PeerMessage;
 use crate::controller::{Context, MemberHealth, Sink, limits};
-
-/// First ruleset in which controllers understand cards, the messages with a controller's clock and
-/// certificate expiry.
-const CARDS_SINCE: u32 = 2;
 
 /// The data from one controller's recent cards.
 #[derive(Clone, Debug, Default, Serialize, Deserialize)]
@@ -107,9 +102,8 @@ impl Cards {
         out: &mut Sink,
         controller: MemberId,
         process: Incarnation,
-        ruleset: u32,
     ) {
-        let Some(wall) = cx.own_wall().filter(|_| ruleset >= CARDS_SINCE) else { return };
+        let Some(wall) = cx.own_wall() else { return };
         if self.greeted.insert(controller, process) != Some(process) {
             out.send(controller, self.card_at(wall).encode());
         }
@@ -138,12 +132,12 @@ impl Cards {
     }
 
     /// Sends this controller's card to the others.
-    pub(crate) fn report_to_controllers(&mut self, cx: &Context, out: &mut Sink, peers: &Peers) {
+    pub(crate) fn report_to_controllers(&mut self, cx: &Context, out: &mut Sink) {
         self.due = cx.now + limits::CARD;
         let Some(wall) = cx.own_wall() else { return };
         self.own.note(cx.now, offset_ms(cx, wall));
         self.shown = None;
-        peers.broadcast_since(cx, out, CARDS_SINCE, &self.card_at(wall).encode());
+        out.broadcast(cx, &self.card_at(wall));
     }
 
     /// Records another controller's card.

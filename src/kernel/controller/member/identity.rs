@@ -41,7 +41,7 @@ pub(crate) fn conditions_of_identity(cx: &Context, reports: &PathReports, all: &
     }
 }
 
-/// Returns the same problems as warnings for `status`. They need neither a quorum nor a ruleset.
+/// Returns the same problems as warnings for `status`. They need no quorum.
 pub(crate) fn identity_warnings(cx: &Context, reports: &PathReports) -> Vec<String> {
     let mut all = Conditions::default();
     conditions_of_identity(cx, reports, &mut all);

@@ -3,10 +3,10 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use biplane_model::{MemberId, Moment};
-use bytes::Bytes;
 use serde::{Deserialize, Serialize};
 
 use crate::controller::{Context, Level, Sink};
+use crate::ledger::PREVIOUS_RULESET;
 
 #[derive(Clone, Debug, Default, Serialize, Deserialize)]
 pub(crate) struct Peers {
@@ -55,6 +55,15 @@ impl Peers {
         self.rulesets.get(&controller).copied().unwrap_or_default()
     }
 
+    /// Returns the controllers whose version is too old to run beside this one.
+    pub(crate) fn outdated(&self) -> impl Iterator<Item = MemberId> {
+        self.rulesets.keys().copied().filter(|id| self.is_outdated(*id))
+    }
+
+    pub(crate) fn is_outdated(&self, controller: MemberId) -> bool {
+        self.rulesets.get(&controller).is_some_and(|known| *known < PREVIOUS_RULESET)
+    }
+
     /// Records whether another controller has stopped taking part in consensus, and logs a change.
     pub(crate) fn on_apart(&mut self, out: &mut Sink, controller: MemberId, apart: bool) {
         let changed =
@@ -90,18 +99,5 @@ impl Peers {
     pub(crate) fn has_fallen_silent(&self, cx: &Context, id: MemberId) -> bool {
         let last = self.last_contact.get(&id).filter(|_| id != cx.me);
         last.is_some_and(|at| cx.now.since(*at) > cx.timing().observer_silence)
-    }
-
-    /// Sends a frame to the controllers that support `ruleset`, which introduced that frame.
-    pub(crate) fn broadcast_since(
-        &self,
-        cx: &Context,
-        out: &mut Sink,
-        ruleset: u32,
-        frame: &Bytes,
-    ) {
-        for to in cx.others().filter(|id| self.known_by(*id) >= ruleset) {
-            out.send(to, frame.clone());
-        }
     }
 }

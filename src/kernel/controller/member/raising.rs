@@ -13,7 +13,7 @@ use super::peers::Peers;
 use crate::controller::alarm::conditions::Conditions;
 use crate::controller::versions::{Raise, UpgradeShown};
 use crate::controller::{Action, Context, Refusal, RefusalKind, Sink, limits};
-use crate::ledger::{AlarmKind, RESTORE_SINCE, RULESET};
+use crate::ledger::{AlarmKind, PREVIOUS_RULESET, RULESET};
 
 /// The default of [`crate::controller::Boot::ruleset`].
 pub(crate) const fn newest_ruleset() -> u32 {
@@ -36,10 +36,47 @@ fn known(cx: &Context, peers: &Peers, own: u32) -> impl Iterator<Item = (MemberI
     cx.others().map(|id| (id, peers.known_by(id))).chain([(cx.me, own)])
 }
 
-/// Returns whether the cluster is new. One that has never raised its ruleset has no older version
-/// to roll back to.
+/// What to do with a cluster that is older than a finished 0.4.0.
+pub const OLDER_CLUSTER_ADVICE: &str = "upgrade to 0.4.0 and run `biplane upgrade finish` first, or stop all \
+    controllers and then start this version on each";
+
+/// Returns whether the cluster is new, so that it has no older version to go back to.
 fn is_new(cx: &Context) -> bool {
-    cx.ledger.config().is_none() || cx.ledger.ruleset() == 1
+    cx.ledger.config().is_none()
+}
+
+/// Returns the ruleset that a leader must put in force before it decides anything, if there is one.
+/// `own` is this controller's newest ruleset.
+///
+/// This waits for nobody, because a quorum must be able to fail over. A controller that is away
+/// either supports that ruleset, or leaves consensus when it sees it.
+pub(crate) fn first_raise(cx: &Context, peers: &Peers, own: u32) -> Option<u32> {
+    let mut needed = PREVIOUS_RULESET;
+    if is_new(cx) {
+        let heard = known(cx, peers, own).map(|(_, ruleset)| ruleset);
+        needed = heard.filter(|ruleset| *ruleset >= PREVIOUS_RULESET).fold(own, u32::min);
+    }
+    (cx.ledger.ruleset() < needed).then_some(needed)
+}
+
+/// Says why this controller does not talk to `peer`.
+pub(crate) fn outdated_peer(cx: &Context, peer: MemberId) -> String {
+    let name = cx.roster().get(peer).map_or_else(|| peer.to_string(), |it| it.name.to_string());
+    format!(
+        "controller {name} runs a version before 0.4.0, so this controller does not work with it: {OLDER_CLUSTER_ADVICE}"
+    )
+}
+
+/// Returns a warning while a leader of 0.4.0 decides by rules that this version only replays.
+pub(crate) fn unfinished_older_upgrade(cx: &Context, leader: Option<MemberId>) -> Option<String> {
+    let ruleset = cx.ledger.ruleset();
+    if is_new(cx) || ruleset >= PREVIOUS_RULESET || leader.is_none_or(|leader| leader == cx.me) {
+        return None;
+    }
+    Some(format!(
+        "the upgrade to 0.4.0 is not finished: the cluster uses ruleset {ruleset}. A controller of this version \
+         finishes it as soon as it leads; `biplane upgrade finish` does so now"
+    ))
 }
 
 impl Raising {
@@ -102,7 +139,7 @@ pub(crate) fn refuse_finish_upgrade(
         Some(Refusal { kind, why: why.into(), next: next.to_owned() })
     };
     let controllers = &cx.ledger.config()?.members;
-    if *ruleset <= cx.ledger.ruleset() || *ruleset < RESTORE_SINCE {
+    if *ruleset <= cx.ledger.ruleset() {
         let why = format!("the cluster uses ruleset {} already", cx.ledger.ruleset());
         return refusal(RefusalKind::Conflict, why, "nothing needs to be done");
     }

@@ -6,12 +6,11 @@ use std::collections::BTreeMap;
 use biplane_model::{MemberId, Moment, Reason, reasons};
 use serde::{Deserialize, Serialize};
 
-use super::peers::Peers;
 use crate::controller::alarm::conditions::Conditions;
 use crate::controller::peer::PeerMessage;
 use crate::controller::upkeep_report::{BackupTrouble, UpkeepReport};
 use crate::controller::{Context, Sink, limits};
-use crate::ledger::{AlarmKind, RESTORE_SINCE, TOKENS_RESTORED};
+use crate::ledger::{AlarmKind, TOKENS_RESTORED};
 
 /// The reports of all controllers.
 #[derive(Clone, Debug, Default, Serialize, Deserialize)]
@@ -24,17 +23,11 @@ pub(crate) struct Upkeep {
 impl Upkeep {
     /// Stores this controller's report and sends it at once. If that frame is lost, the report is
     /// repeated with the next periodic status message, or the old one expires.
-    pub(crate) fn on_own(
-        &mut self,
-        cx: &Context,
-        out: &mut Sink,
-        peers: &Peers,
-        own: UpkeepReport,
-    ) {
+    pub(crate) fn on_own(&mut self, cx: &Context, out: &mut Sink, own: UpkeepReport) {
         self.own = own;
         self.own.old_controllers.truncate(limits::OLD_CONTROLLERS);
         out.view_changed();
-        self.send(cx, out, peers);
+        self.send(cx, out);
     }
 
     pub(crate) fn on_report(&mut self, cx: &Context, from: MemberId, mut report: UpkeepReport) {
@@ -44,15 +37,14 @@ impl Upkeep {
     }
 
     /// Repeats this controller's report, unless it is empty.
-    pub(crate) fn report_to_controllers(&self, cx: &Context, out: &mut Sink, peers: &Peers) {
+    pub(crate) fn report_to_controllers(&self, cx: &Context, out: &mut Sink) {
         if self.own != UpkeepReport::default() {
-            self.send(cx, out, peers);
+            self.send(cx, out);
         }
     }
 
-    fn send(&self, cx: &Context, out: &mut Sink, peers: &Peers) {
-        let frame = PeerMessage::Upkeep(self.own.clone()).encode();
-        peers.broadcast_since(cx, out, RESTORE_SINCE, &frame);
+    fn send(&self, cx: &Context, out: &mut Sink) {
+        out.broadcast(cx, &PeerMessage::Upkeep(self.own.clone()));
     }
 
     fn reports(&self, cx: &Context) -> impl Iterator<Item = (MemberId, &UpkeepReport)> {
@@ -84,14 +76,6 @@ impl Upkeep {
             }
         }
         all
-    }
-
-    /// Returns the problems as warnings for `status`, under a ruleset that lacks these alarms.
-    pub(crate) fn warnings(&self, cx: &Context) -> Vec<String> {
-        if cx.ledger.ruleset() >= RESTORE_SINCE {
-            return Vec::new();
-        }
-        self.troubles(cx).into_iter().map(|(_, _, text)| text.to_string()).collect()
     }
 
     pub(crate) fn conditions(&self, cx: &Context, all: &mut Conditions) {

@@ -12,7 +12,6 @@ use crate::controller::member::peers::Peers;
 use crate::controller::peer::PeerMessage;
 use crate::controller::{Context, RequestId, Sink, limits};
 use crate::health::ObservedChecks;
-use crate::ledger::ALARMS_SINCE;
 
 /// An explain request that is waiting for observers.
 #[derive(Clone, Debug, Serialize, Deserialize)]
@@ -51,9 +50,7 @@ impl Explaining {
         seen.insert(cx.me, Arc::new(local.seen(cx, group)));
         self.counter += 1;
         let ask = self.counter;
-        let controllers = cx.others().filter(|controller| {
-            peers.known_by(*controller) >= ALARMS_SINCE && cx.ledger.votes_on_health(*controller)
-        });
+        let controllers = cx.others().filter(|controller| cx.ledger.votes_on_health(*controller));
         let observers = cx.ledger.config().map(|config| config.observers.keys().copied());
         let waiting: BTreeSet<MemberId> = controllers
             .chain(observers.into_iter().flatten())

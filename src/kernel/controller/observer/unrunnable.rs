@@ -14,13 +14,11 @@ use serde::{Deserialize, Serialize};
 use super::seen::{seen_frame, unmade_of};
 use super::turn::LocalObserver;
 use crate::controller::alarm::conditions::Conditions;
-use crate::controller::member::peers::Peers;
 use crate::controller::{Context, Sink, limits};
 use crate::health::{CheckSeen, ObservedChecks, Prober};
-use crate::ledger::{ALARMS_SINCE, AlarmKind, Cluster, Ledger};
+use crate::ledger::{AlarmKind, Cluster, Ledger};
 
-/// Request id of an unsolicited `Seen` message. Real requests count from 1, so older versions
-/// ignore it.
+/// Request id of an unsolicited `Seen` message. Real requests count from 1.
 pub(crate) const UNASKED: u64 = 0;
 
 /// The schedule on which an observer reports its unrunnable checks.
@@ -78,12 +76,11 @@ impl UnrunnableChecks {
         &mut self,
         cx: &Context,
         out: &mut Sink,
-        peers: &Peers,
         local: &LocalObserver,
     ) {
         let Some(config) = cx.ledger.config() else { return };
         let Some(frame) = self.report_timer.frame(cx.now, local.prober(), config) else { return };
-        peers.broadcast_since(cx, out, ALARMS_SINCE, &frame);
+        cx.others().for_each(|to| out.send(to, frame.clone()));
     }
 
     /// Stores another observer's report of unrunnable checks.

@@ -31,7 +31,7 @@ pub(super) struct Carrier<'a> {
     /// The epoch that the carrier follows.
     pub(super) epoch: Epoch,
     pub(super) silent: bool,
-    /// The carrier's path report. `None` for an older version, and until its first report.
+    /// The carrier's path report. `None` until its first report.
     pub(super) report: Option<&'a CarrierReport>,
 }
 

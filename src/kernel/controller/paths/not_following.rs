@@ -8,7 +8,7 @@ use super::received::PathReports;
 use crate::controller::Context;
 use crate::controller::alarm::conditions::Conditions;
 use crate::controller::gateway::registry::Gateways;
-use crate::ledger::{AlarmKind, EVIDENCE_SINCE};
+use crate::ledger::AlarmKind;
 
 pub(crate) fn conditions_of_not_following(
     cx: &Context,
@@ -16,7 +16,7 @@ pub(crate) fn conditions_of_not_following(
     gateways: &Gateways,
     all: &mut Conditions,
 ) {
-    let Some(config) = cx.ledger.config().filter(|_| cx.ledger.ruleset() >= EVIDENCE_SINCE) else {
+    let Some(config) = cx.ledger.config() else {
         return;
     };
     for report in reports.carriers(cx.now) {

@@ -12,12 +12,11 @@ use serde::{Deserialize, Serialize};
 use super::received::{PathReports, Received};
 use super::report::{CarrierReport, ControllerReport, PathResult};
 use super::wiring::Wiring;
-use crate::controller::member::peers::Peers;
 use crate::controller::peer::PeerMessage;
 use crate::controller::users::records::UsersShown;
 use crate::controller::{Context, Sink, limits};
 use crate::drill::{self, CrossingReport};
-use crate::ledger::{Cluster, EVIDENCE_SINCE, Ledger, STANDBY_SINCE};
+use crate::ledger::{Cluster, Ledger};
 use crate::served::limits::ROUTES_SHARED;
 
 /// Receives path reports, and passes them on to the other controllers.
@@ -172,22 +171,16 @@ impl Paths {
 pub(in super::super) fn pass_on(
     cx: &Context,
     out: &mut Sink,
-    peers: &Peers,
     report: &impl Serialize,
     message: fn(Vec<u8>) -> PeerMessage,
 ) {
     let bytes = serde_json::to_vec(report).expect("reports hold only text keys: all JSON");
-    peers.broadcast_since(cx, out, EVIDENCE_SINCE, &message(bytes).encode());
+    out.broadcast(cx, &message(bytes));
 }
 
-pub(in super::super) fn pass_on_crossings(
-    cx: &Context,
-    out: &mut Sink,
-    peers: &Peers,
-    report: &CrossingReport,
-) {
+pub(in super::super) fn pass_on_crossings(cx: &Context, out: &mut Sink, report: &CrossingReport) {
     let json = serde_json::to_vec(report).expect("reports hold only text keys: all JSON");
-    peers.broadcast_since(cx, out, STANDBY_SINCE, &PeerMessage::Crossings(json).encode());
+    out.broadcast(cx, &PeerMessage::Crossings(json));
 }
 
 /// Returns whether `known` supersedes `report`. Reports arrive directly and through other

@@ -288,7 +288,7 @@ pub struct CarrierChecks {
     pub config: u64,
     /// The checks to run, by route and plane.
     pub routes: BTreeMap<ServiceName, BTreeMap<PlaneName, PathCheck>>,
-    /// Whether all controllers accept `served` in a gateway's report. Older ones refuse it.
+    /// Always true. A gateway of 0.4.0 leaves `served` out of its report without it.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub accepts_served: bool,
     /// The usual answers of each group's routes, from all gateways.

@@ -12,7 +12,6 @@ use biplane_model::{Epoch, GroupName, Reason, reasons};
 use super::report::CarrierReport;
 use super::survey::Survey;
 use crate::controller::limits;
-use crate::ledger::DATABASES_SINCE;
 use crate::switchover::Switchover;
 
 /// The longest `timeout` of a target that extends a verification.
@@ -63,9 +62,6 @@ impl Survey<'_> {
     /// Returns the last reports of the group's required targets, by the name of the target.
     fn required_targets(&self, group: &GroupName) -> BTreeMap<&str, Vec<&CarrierReport>> {
         let mut targets: BTreeMap<&str, Vec<&CarrierReport>> = BTreeMap::new();
-        if self.ledger.ruleset() < DATABASES_SINCE {
-            return targets;
-        }
         for report in self.reports.last_reports() {
             let Some(required) = &report.required else { continue };
             let mut routes = report.routes.keys().filter_map(|name| self.config.routes.get(name));

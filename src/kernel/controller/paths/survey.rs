@@ -13,7 +13,7 @@ use super::sites::Placements;
 use super::wiring::{GroupWiring, Wiring};
 use crate::controller::gateway::shown::GatewaysShown;
 use crate::controller::{Context, limits};
-use crate::ledger::{Cluster, EVIDENCE_SINCE, Evidence, Ledger};
+use crate::ledger::{Cluster, Evidence, Ledger};
 
 /// The reports, with the state by which they are judged.
 pub(crate) struct Survey<'a> {
@@ -154,9 +154,6 @@ impl<'a> Survey<'a> {
     /// Returns why a planned switchover must not send users to this plane, or `None` if no path is
     /// known to be broken.
     pub(crate) fn unreachable(&self, group: &GroupName, plane: &PlaneName) -> Option<Reason> {
-        if self.ledger.ruleset() < EVIDENCE_SINCE {
-            return None;
-        }
         if let Some(why) = self.silent_required_target(group) {
             return Some(why);
         }

@@ -1,13 +1,8 @@
-//! Properties of each request: the ruleset that it needs, its effects, and the URL that reports its outcome.
+//! Properties of each request: its effects, and the URL that reports its outcome.
 
 use super::clients::direct_command;
 use crate::controller::{Action, DrillRequest, ShiftRequest, SwitchRequest};
-use crate::ledger::{
-    ALARMS_SINCE, CONCERNS_SINCE, DATABASES_SINCE, DRILLS_SINCE, DrillCommand, EVIDENCE_SINCE,
-    Effect, EffectKind, KINDS_SINCE, LEASES_SINCE, Ledger, MEMBERS_SINCE, MONTHS_SINCE,
-    PROPOSER_SINCE, RequestKey, STANDBY_SINCE, ShiftCommand, TEAMS_SINCE, TOKENS_SINCE,
-    WATCHED_SINCE,
-};
+use crate::ledger::{DrillCommand, Effect, EffectKind, Ledger, RequestKey, ShiftCommand};
 
 impl Action {
     /// Returns which groups the request would hold, move or expose.
@@ -25,48 +20,6 @@ impl Action {
                 command.map_or_else(|| EffectKind::Exposes.on_all(), |it| ledger.effects(&it))
             }
         }
-    }
-}
-
-/// Returns the ruleset that every controller must support before this action can be logged.
-pub(crate) fn required_ruleset(action: &Action) -> u32 {
-    match action {
-        Action::Token { change, .. } if change.names_teams() => TEAMS_SINCE,
-        Action::Token { change, .. } if change.creates_proposer() => PROPOSER_SINCE,
-        Action::Switch(SwitchRequest { proposer: true, .. }) => PROPOSER_SINCE,
-        Action::Token { .. } => TOKENS_SINCE,
-        Action::Answer { .. } | Action::Acknowledge { .. } => ALARMS_SINCE,
-        Action::Drill(drill) if drill.kind.injects() => EVIDENCE_SINCE,
-        Action::Drill(drill) if !drill.overrides.is_empty() => MONTHS_SINCE,
-        Action::Shift(ShiftRequest { admit_permille: Some(_), .. }) => MONTHS_SINCE,
-        Action::Drill(_)
-        | Action::AbortDrill { .. }
-        | Action::Shift(_)
-        | Action::Steer { .. }
-        | Action::Evacuate { .. }
-        | Action::AbortEvacuation { .. } => DRILLS_SINCE,
-        Action::Started { unwell, .. } if !unwell.is_empty() => DRILLS_SINCE,
-        Action::Switch(SwitchRequest { proposed: true, .. }) => KINDS_SINCE,
-        Action::Switch(SwitchRequest { overrides, .. }) if !overrides.is_empty() => KINDS_SINCE,
-        Action::Switch(SwitchRequest { accept_loss: Some(_), .. })
-        | Action::Intervene { .. }
-        | Action::Register { .. }
-        | Action::Renew(_)
-        | Action::Started { .. }
-        | Action::Return { .. }
-        | Action::Certify { .. }
-        | Action::RemoveHolder { .. } => LEASES_SINCE,
-        Action::Database { .. } | Action::Rejoin { .. } => DATABASES_SINCE,
-        Action::EvacuateWatching { .. }
-        | Action::ReturnEvacuation { .. }
-        | Action::SiteDrill(_) => STANDBY_SINCE,
-        Action::Order { .. } => CONCERNS_SINCE,
-        Action::RemoveGateway { .. } => WATCHED_SINCE,
-        Action::Members { .. } => MEMBERS_SINCE,
-        Action::Freeze { for_ms, abort, .. } if for_ms.is_some() || *abort => ALARMS_SINCE,
-        Action::Work { .. } => crate::ledger::ARBITER_SINCE,
-        Action::Drain { for_ms: Some(_), .. } => ALARMS_SINCE,
-        _ => 1,
     }
 }
 

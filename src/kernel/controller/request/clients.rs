@@ -22,7 +22,7 @@ use crate::controller::{
 };
 use crate::ledger::{
     AbortEvacuationCommand, Authorization, ClientKey, Command, EvacuateCommand, Evidence,
-    InterveneCommand, KEYS_SINCE, Ledger, MemberCommand, Move, Outcome, RefusalReason, RequestKey,
+    InterveneCommand, Ledger, MemberCommand, Move, Outcome, RefusalReason, RequestKey,
     SiteDrillCommand, SteerCommand, SwitchCommand, UpgradeCommand,
 };
 use crate::switchover::{Intervention, Kind};
@@ -86,7 +86,7 @@ impl Requests {
         request: ClientRequest,
         deadline: Moment,
     ) {
-        let client = client_key(&cx.ledger, &request);
+        let client = client_key(&request);
         let ClientRequest { id, principal, action, key: _ } = request;
         let direct = self.command_of(cx, &principal, &action, client);
         let pending =
@@ -294,14 +294,14 @@ impl Requests {
 
 /// Returns the stored response if the request's idempotency key matches a completed request.
 pub(crate) fn repeated(ledger: &Ledger, request: &ClientRequest) -> Option<Response> {
-    let outcome = ledger.outcome_of_key(client_key(ledger, request)?)?;
+    let outcome = ledger.outcome_of_key(client_key(request)?)?;
     Some(response_to(ledger, &outcome))
 }
 
-/// Returns the request's idempotency key, bound to its principal and body. Older rulesets, reads
+/// Returns the request's idempotency key, bound to its principal and body. Reads
 /// and dry runs ignore the key, and a switch has its own.
-fn client_key(ledger: &Ledger, request: &ClientRequest) -> Option<ClientKey> {
-    let key = request.key.as_ref().filter(|_| ledger.ruleset() >= KEYS_SINCE)?;
+fn client_key(request: &ClientRequest) -> Option<ClientKey> {
+    let key = request.key.as_ref()?;
     let body = match &request.action {
         Action::Look | Action::Read | Action::Explain(_) | Action::Renew(_) | Action::Switch(_) => {
             return None;

@@ -2,12 +2,10 @@
 
 use std::ops::ControlFlow;
 
-use super::refusals::{refusal, require_ruleset};
+use super::refusals::refusal;
 use crate::controller::output::{ConfigPlan, Refusal, RefusalKind, Response};
 use crate::controller::{ConfigRequest, limits};
-use crate::ledger::{
-    Cluster, Command, ConfigCommand, Ledger, Member, RECONFIGURE_SINCE, RequestKey,
-};
+use crate::ledger::{Cluster, Command, ConfigCommand, Ledger, Member, RequestKey};
 
 /// Returns the command that replaces `config`, or the response if nothing has to be logged.
 pub(crate) fn configure_command(
@@ -84,9 +82,7 @@ fn ignored_addresses(active: &Cluster, new: &Cluster) -> impl Iterator<Item = St
 /// Returns why a configuration would be refused in the current state. Used by both the request and
 /// its dry run.
 fn config_refusal(ledger: &Ledger, base: u64, new: &Cluster, command: &Command) -> Option<Refusal> {
-    let needed = RECONFIGURE_SINCE.max(new.needs_ruleset());
-    let judged = require_ruleset(ledger, needed)
-        .and_then(|()| ledger.may_take(base, new).map_err(|reason| refusal(ledger, &reason)));
+    let judged = ledger.may_take(base, new).map_err(|reason| refusal(ledger, &reason));
     let stale = match judged {
         Err(refusal) if refusal.kind != RefusalKind::StaleConfiguration => {
             return Some(refusal);

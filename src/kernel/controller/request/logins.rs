@@ -7,7 +7,7 @@ use serde::{Deserialize, Serialize};
 use crate::controller::alarm::conditions::Conditions;
 use crate::controller::sink::LeaderAt;
 use crate::controller::{Context, Sink, limits};
-use crate::ledger::{ALARMS_SINCE, AlarmKind, Command};
+use crate::ledger::{AlarmKind, Command};
 
 const DAY_MS: u64 = 86_400_000;
 
@@ -45,11 +45,6 @@ impl Logins {
             return;
         }
         self.due = Some(cx.now + limits::FAILED_LOGIN_REPORT_INTERVAL);
-        if cx.ledger.ruleset() < ALARMS_SINCE {
-            // A new cluster's ruleset stays too low for this command until all controllers have
-            // reported in. Retry later.
-            return;
-        }
         self.seq += 1;
         self.pending = (self.seq, self.count);
         let command = Command::LoginsFailed {

@@ -46,20 +46,6 @@ fn closest_name<'a>(ledger: &'a Ledger, reason: &RefusalReason) -> Option<&'a st
     }
 }
 
-/// Returns a refusal unless the active ruleset is at least `needed`.
-pub(crate) fn require_ruleset(ledger: &Ledger, needed: u32) -> Result<(), Refusal> {
-    let rules = ledger.ruleset();
-    if rules >= needed {
-        return Ok(());
-    }
-    let why = format!(
-        "the cluster uses ruleset {rules}, and this command needs ruleset {needed}: a controller runs an older version \
-         or has not reported yet, or the upgrade is not finished"
-    );
-    let next = "upgrade every controller to this version, check that it runs, then run `biplane upgrade finish`";
-    Err(Refusal { kind: RefusalKind::Unavailable, why: why.into(), next: next.to_owned() })
-}
-
 /// Returns the class of a refusal and the advice for it.
 fn classify(reason: &RefusalReason) -> (RefusalKind, &'static str) {
     use RefusalKind::{

@@ -3,9 +3,7 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use super::action::required_ruleset;
 use super::clients::repeated;
-use super::refusals::require_ruleset;
 use crate::controller::DrillRequest;
 use crate::controller::gateway::silent::refuse_gateway_removal;
 use crate::controller::lease::holders::{answer_renewals, too_many_groups};
@@ -45,9 +43,7 @@ impl Controller {
             let why = format!("{} requests are under way already", limits::REQUESTS);
             return Some(Refusal { kind, why: why.into(), next: "try again soon".to_owned() });
         }
-        require_ruleset(&self.cx.ledger, required_ruleset(action))
-            .err()
-            .or_else(|| too_many_groups(action))
+        too_many_groups(action)
             .or_else(|| {
                 refuse_finish_upgrade(
                     &self.cx,

@@ -9,7 +9,7 @@ use serde::{Deserialize, Serialize};
 
 use super::times::AskTimes;
 use crate::controller::{Context, Sink, limits};
-use crate::ledger::{ALARMS_SINCE, Command, Evidence, Ledger};
+use crate::ledger::{Command, Evidence, Ledger};
 use crate::policy::Decision;
 
 /// The backoff between one group's confirmation rounds.
@@ -120,8 +120,7 @@ impl Questions {
         let waiting = batch.filter(|(_, it)| it.not_before > cx.now).map(|(group, _)| group);
         let is_free = |group: &&GroupName| match cx.ledger.decision(group, Evidence::Reports) {
             Some(Decision::Ask) => {
-                cx.ledger.ruleset() >= ALARMS_SINCE
-                    && cx.ledger.groups().get(*group).is_some_and(|it| it.ask.is_none())
+                cx.ledger.groups().get(*group).is_some_and(|it| it.ask.is_none())
             }
             decision => decision == Some(Decision::Switch),
         };

@@ -16,7 +16,7 @@ use serde::{Deserialize, Serialize};
 use crate::controller::peer::PeerMessage;
 use crate::controller::users::records::UserRecords;
 use crate::controller::{Context, GatewayReport, Sink, SoFar, limits};
-use crate::ledger::{Command, DRILLS_SINCE, Ledger, is_automatic_return};
+use crate::ledger::{Command, Ledger, is_automatic_return};
 use crate::served::Share;
 use crate::shift::{
     Compared, ComparisonStage, PlaneTrafficSummary, Shift, State, StepComparisonResult, Tally,
@@ -107,10 +107,8 @@ impl Shifting {
         if report.traffic.is_empty() && !self.traffic.contains_key(&report.gateway) {
             return;
         }
-        if cx.ledger.ruleset() >= DRILLS_SINCE {
-            let traffic = PeerMessage::Traffic(report.gateway.clone(), report.traffic.clone());
-            out.broadcast(cx, &traffic);
-        }
+        let traffic = PeerMessage::Traffic(report.gateway.clone(), report.traffic.clone());
+        out.broadcast(cx, &traffic);
         self.on_traffic(cx, report.gateway.clone(), report.traffic.clone());
     }
 

@@ -9,7 +9,7 @@ use serde::{Deserialize, Serialize};
 
 use crate::controller::round::ask::Questions;
 use crate::controller::{Context, Sink, limits};
-use crate::ledger::{ARBITER_SINCE, ApprovalRequest, AskState, Command, Evidence, Ledger};
+use crate::ledger::{ApprovalRequest, AskState, Command, Evidence, Ledger};
 
 #[derive(Clone, Debug, Default, Serialize, Deserialize)]
 pub(crate) struct Approvals {
@@ -65,7 +65,6 @@ fn why_over(ledger: &Ledger, ask: &ApprovalRequest) -> Option<Reason> {
     // The step of a shift, or a rollback, leaves users on the failed plane.
     let is_still_due = || {
         is_for_failover
-            && ledger.ruleset() >= ARBITER_SINCE
             && ledger
                 .facts_toward(&ask.group, &ask.to, Evidence::Reports)
                 .is_some_and(|it| it.target_name == ask.to)

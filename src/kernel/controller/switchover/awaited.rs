@@ -9,7 +9,6 @@ use serde::{Deserialize, Serialize};
 
 use crate::controller::peer::PeerMessage;
 use crate::controller::{Context, Sink, limits};
-use crate::ledger::HEALTH_SINCE;
 
 /// For each switchover, descriptions of the DNS servers, gateways and public endpoints that do not
 /// follow its route yet.
@@ -31,7 +30,7 @@ impl Awaited {
     /// Returns whether the leader should send the report again. It repeats it because frames may be
     /// lost.
     pub(crate) fn is_due(&self, cx: &Context) -> bool {
-        cx.now >= self.next_look && cx.ledger.ruleset() >= HEALTH_SINCE
+        cx.now >= self.next_look
     }
 
     /// Stores the leader's own report and sends it to the other controllers.

@@ -9,7 +9,7 @@ use serde::{Deserialize, Serialize};
 
 use super::steps::Steps;
 use crate::controller::{Context, Level, Sink, limits};
-use crate::ledger::{ALARMS_SINCE, Command, Evidence, Ledger, Move};
+use crate::ledger::{Command, Evidence, Ledger, Move};
 use crate::policy::{Decision, Hold};
 
 /// The state of a decision that is held.
@@ -173,7 +173,7 @@ impl Decisions {
     /// Queues an approval request for the group, unless it already has one.
     fn request_approval(&mut self, ledger: &Ledger, group: &GroupName, round: QuestionId) {
         let asked = ledger.groups().get(group).is_none_or(|state| state.ask.is_some());
-        if asked || ledger.ruleset() < ALARMS_SINCE {
+        if asked {
             return;
         }
         let planes = ledger.failover_planes(group, Evidence::Ballots(round));

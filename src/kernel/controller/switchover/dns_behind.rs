@@ -9,7 +9,7 @@ use serde::{Deserialize, Serialize};
 
 use crate::controller::retry::Retry;
 use crate::controller::{Context, Effect, Receipt, ReceiptOutcome, Sink, limits};
-use crate::ledger::{Ledger, WATCHED_SINCE};
+use crate::ledger::Ledger;
 
 /// A server's last response.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -58,8 +58,7 @@ impl DnsBehind {
     pub(crate) fn on_switchover(&mut self, cx: &Context, id: SwitchoverId) {
         let Some(switchover) = cx.ledger.switchovers().get(&id) else { return };
         let Some(config) = cx.ledger.config() else { return };
-        // Older rulesets do not poll, so no timer may become due.
-        if !switchover.state.ended() || cx.ledger.ruleset() < WATCHED_SINCE {
+        if !switchover.state.ended() {
             return;
         }
         // This switchover supersedes the group's earlier ones.
@@ -81,9 +80,6 @@ impl DnsBehind {
 
     /// Queries the servers that are due.
     pub(crate) fn ask(&mut self, cx: &Context, out: &mut Sink) {
-        if cx.ledger.ruleset() < WATCHED_SINCE {
-            return;
-        }
         if !std::mem::replace(&mut self.taken_over, true) {
             let last = cx.ledger.groups().values().filter_map(|state| state.switchover);
             last.for_each(|id| self.on_switchover(cx, id));

@@ -12,7 +12,7 @@ use serde::{Deserialize, Serialize};
 use crate::controller::gateway::registry::Gateways;
 use crate::controller::peer::PeerMessage;
 use crate::controller::{Context, GatewayReport, Sink, limits};
-use crate::ledger::{Command, DRILLS_SINCE, Ledger};
+use crate::ledger::{Command, Ledger};
 
 /// Samples of one group's total lost connections since this process started. The oldest sample
 /// predates the last `LOSSES_BEFORE` (the window) and serves as its baseline.
@@ -130,10 +130,8 @@ impl Losses {
         {
             return;
         }
-        if cx.ledger.ruleset() >= DRILLS_SINCE {
-            let losses = PeerMessage::Losses(gateway.clone(), *incarnation, lost.clone());
-            out.broadcast(cx, &losses);
-        }
+        let losses = PeerMessage::Losses(gateway.clone(), *incarnation, lost.clone());
+        out.broadcast(cx, &losses);
         self.on_losses(cx, gateway.clone(), *incarnation, lost.clone());
     }
 
@@ -173,7 +171,6 @@ impl Losses {
         if self.open.is_empty() || gateways.last_reports().is_empty() {
             return;
         }
-        let known = cx.ledger.ruleset() >= DRILLS_SINCE;
         let now = cx.now;
         let gateways = gateways.last_reports();
         let carried = |group| gateways.values().any(|it| it.report.groups.contains_key(group));
@@ -181,7 +178,7 @@ impl Losses {
         let logged = |id| kept.get(id).is_none_or(|s| s.impact.connections_lost.is_some());
         let due = self.open.iter().filter(|(id, open)| {
             let late = open.ended.is_some_and(|ended| now.since(ended) >= limits::LOSSES_AFTER);
-            late && !open.is_proposed && known && !logged(*id) && carried(&open.group)
+            late && !open.is_proposed && !logged(*id) && carried(&open.group)
         });
         let due: Vec<(SwitchoverId, u64)> = due
             .map(|(id, open)| (*id, self.so_far(&open.group).saturating_sub(open.before)))

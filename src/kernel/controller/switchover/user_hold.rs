@@ -8,7 +8,7 @@ use biplane_model::{GroupName, reasons};
 use super::drive::Driver;
 use crate::controller::{CarrierKind, limits};
 use crate::lease::ProcessState;
-use crate::ledger::{ARBITER_SINCE, Command};
+use crate::ledger::Command;
 use crate::switchover::{Event, HeldUsers, HoldStage, Switchover};
 
 impl Driver<'_> {
@@ -17,7 +17,7 @@ impl Driver<'_> {
         let (ledger, Switchover { id, group, from, .. }) = (&self.cx.ledger, switchover);
         let is_serving = ledger.tenure(group).is_some_and(|it| it.active().is_some())
             && ledger.reported(group, from).down == 0;
-        if ledger.ruleset() < ARBITER_SINCE || !switchover.graceful() || !is_serving {
+        if !switchover.graceful() || !is_serving {
             return false;
         }
         let stage = switchover.handover.held_users.map(|it| it.stage);

@@ -9,7 +9,6 @@ use crate::controller::paths::registry::Paths;
 use crate::controller::paths::survey::Survey;
 use crate::controller::soft_state::SoftState;
 use crate::controller::users::records::UserRecords;
-use crate::ledger::EVIDENCE_SINCE;
 
 #[derive(Clone, Copy)]
 pub(crate) struct RouteEvidence<'a> {
@@ -31,12 +30,8 @@ impl<'a> RouteEvidence<'a> {
         }
     }
 
-    /// Returns the evidence (a survey) about the paths from users to the planes, or `None` below
-    /// ruleset 12, whose records cannot store its findings.
+    /// Returns the evidence (a survey) about the paths from users to the planes.
     pub(crate) fn survey(&self, cx: &'a Context) -> Option<Survey<'a>> {
-        if cx.ledger.ruleset() < EVIDENCE_SINCE {
-            return None;
-        }
         Survey::new(cx, self.paths, self.gateways.shown())
     }
 }

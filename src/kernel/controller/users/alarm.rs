@@ -9,7 +9,7 @@ use super::errors::UserReports;
 use super::records::{GroupRecord, REPORT_LAG_MS, UserRecords, failing_percent};
 use crate::controller::Context;
 use crate::controller::alarm::conditions::Conditions;
-use crate::ledger::{ARBITER_SINCE, AlarmKind, Evidence, Ledger};
+use crate::ledger::{AlarmKind, Evidence, Ledger};
 use crate::policy::Decision;
 use crate::served::{self, Failing, FailureKind, UserImpact};
 use crate::switchover::Step;
@@ -24,7 +24,6 @@ pub(crate) fn conditions_of_users(
     all: &mut Conditions,
 ) {
     let (ledger, none) = (&cx.ledger, GroupRecord::default());
-    let has_tickets = ledger.ruleset() >= ARBITER_SINCE;
     for group in ledger.open_outages().map(|outage| &outage.group) {
         let Some((impact, failing)) = ledger.failing(group) else { continue };
         let Some(plane) = ledger.routes().get(group).map(|route| &route.plane) else { continue };
@@ -48,20 +47,19 @@ pub(crate) fn conditions_of_users(
         let since = impact.first_failure.max(moved);
         let outage = Outage { group, plane, other, since, failing, response };
         let record = records.groups.get(group).unwrap_or(&none);
-        let (kind, text) = if !has_tickets {
-            (AlarmKind::UsersFail, outage.page(&failing.reason()))
-        } else if !has_paged && is_frozen && record.shows_maintenance_page(cx.wall_now()) {
-            (AlarmKind::Answers, reasons::answers_maintenance(group, plane))
-        } else if has_paged
-            || (is_news && record.harms_users(failing_percent(ledger, group), cx.wall_now()))
-        {
-            (AlarmKind::UsersFail, outage.page_with_advice(record.failing_clients(cx.now)))
-        } else {
-            (AlarmKind::Answers, outage.ticket())
-        };
+        let (kind, text) =
+            if !has_paged && is_frozen && record.shows_maintenance_page(cx.wall_now()) {
+                (AlarmKind::Answers, reasons::answers_maintenance(group, plane))
+            } else if has_paged
+                || (is_news && record.harms_users(failing_percent(ledger, group), cx.wall_now()))
+            {
+                (AlarmKind::UsersFail, outage.page_with_advice(record.failing_clients(cx.now)))
+            } else {
+                (AlarmKind::Answers, outage.ticket())
+            };
         all.add_of_group(kind, group, text);
     }
-    for (group, record) in records.groups.iter().filter(|_| has_tickets) {
+    for (group, record) in &records.groups {
         if let Some(text) = doubt(cx, group, record).filter(|_| ledger.failing(group).is_none()) {
             all.add_of_group(AlarmKind::Answers, group, text);
         }

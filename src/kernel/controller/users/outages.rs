@@ -11,7 +11,7 @@ use serde::{Deserialize, Serialize};
 use super::errors::UserReports;
 use super::records::{GroupRecord, REPORT_LAG_MS, UserRecords, failing_percent};
 use crate::controller::{Context, Sink, limits};
-use crate::ledger::{ARBITER_SINCE, Command, Outage, SERVED_SINCE, limits as of_ledger};
+use crate::ledger::{Command, Outage, limits as of_ledger};
 use crate::served::{self, Failing, Stretch, UserImpact};
 
 /// Time after its end for which an outage may still get its counts.
@@ -43,9 +43,6 @@ impl UserOutages {
         samples: &UserReports,
     ) {
         let ledger = &cx.ledger;
-        if ledger.ruleset() < SERVED_SINCE {
-            return;
-        }
         self.counted.retain(|_, at| cx.now.since(*at) < 3 * limits::IMPACT_LOGGED);
         self.judged.retain(|_, at| cx.now.since(*at) < limits::IMPACT_LOGGED);
         // A new process may have no record of a group whose users were failing.
@@ -93,7 +90,6 @@ impl UserOutages {
         group: &GroupName,
     ) {
         if let Some(record) = records.groups.get(group)
-            && cx.ledger.ruleset() >= SERVED_SINCE
             && cx.ledger.failing(group).is_none()
         {
             let outage = cx.ledger.last_outage(group);
@@ -251,7 +247,7 @@ impl Subject<'_> {
             && !samples.both_planes_fail(cx, group, &trial.to)
         {
             let after = worse.here;
-            let evidence = Some(worse).filter(|_| cx.ledger.ruleset() >= ARBITER_SINCE);
+            let evidence = Some(worse);
             return Some(Command::TrialFailed { switchover, is_worse: true, after, evidence });
         }
         let stretch = stretch?;

@@ -10,11 +10,10 @@ use biplane_model::{
 };
 use serde::{Deserialize, Serialize};
 
-use crate::controller::member::peers::Peers;
 use crate::controller::peer::PeerMessage;
 use crate::controller::{Context, GatewayReport, Sink, limits};
 use crate::drill::CarriedLoad;
-use crate::ledger::{ARBITER_SINCE, ErrorContext, Ledger, SERVED_SINCE};
+use crate::ledger::{ErrorContext, Ledger};
 use crate::served::worse::{Compared, worse};
 use crate::served::{
     self, ChangedPath, Clients, Failing, History, Outcomes, PagesToCheck, ServedReport, Share,
@@ -66,9 +65,9 @@ impl GatewayRecords {
         })
     }
 
-    pub(crate) fn pass_on(&self, cx: &Context, out: &mut Sink, peers: &Peers) {
+    pub(crate) fn pass_on(&self, cx: &Context, out: &mut Sink) {
         let json = serde_json::to_vec(self).expect("records hold only text keys: all JSON");
-        peers.broadcast_since(cx, out, SERVED_SINCE, &PeerMessage::Served(json).encode());
+        out.broadcast(cx, &PeerMessage::Served(json));
     }
 }
 
@@ -174,7 +173,7 @@ impl UserRecords {
         plane: &PlaneName,
         route: &Route,
     ) -> Option<ErrorContext> {
-        let record = self.groups.get(group).filter(|_| cx.ledger.ruleset() >= SERVED_SINCE)?;
+        let record = self.groups.get(group)?;
         let (percent, now) = (failing_percent(&cx.ledger, group), cx.wall_now());
         let totals = record.before_trial(percent, cx.ledger.settled_at(group), now);
         let checks = record.current(cx.now).filter_map(|feed| {
@@ -233,7 +232,7 @@ impl UserRecords {
         [here, there]: [Share; 2],
     ) -> Option<Worse> {
         let mut parts = Outcomes::default();
-        let record = self.groups.get(group).filter(|_| cx.ledger.ruleset() >= ARBITER_SINCE);
+        let record = self.groups.get(group);
         for feed in record.into_iter().flat_map(|it| it.current(cx.now)) {
             parts.add(&feed.report.outcomes);
         }
@@ -387,11 +386,11 @@ impl GroupRecord {
         let [first, last] = self.history.failures(after, open_end)?;
         let since = self.history.sum(after, open_end);
         let before = self.history.sum(WallTime(moved.0.saturating_sub(BEFORE_TRIAL_MS)), moved);
-        let applies = cx.ledger.ruleset() >= ARBITER_SINCE
-            && self.current(cx.now).all(|it| u32::from(it.report.spread) < served::limits::SEVERAL)
-            && last.0 - first.0 >= whole_ms(served::limits::LASTING_AFTER_MOVE)
-            && before.users.requests > 0
-            && !since.has_only_connections();
+        let applies =
+            self.current(cx.now).all(|it| u32::from(it.report.spread) < served::limits::SEVERAL)
+                && last.0 - first.0 >= whole_ms(served::limits::LASTING_AFTER_MOVE)
+                && before.users.requests > 0
+                && !since.has_only_connections();
         let here = Share { failed: since.of_few_clients, ..since.users };
         let (parts, percent) = (&Outcomes::default(), failing_percent(&cx.ledger, group));
         let compared = Compared { here, there: before.users, parts, plane: 0, percent };
@@ -405,11 +404,7 @@ impl GroupRecord {
         routes.sort();
         routes.dedup();
         routes.truncate(served::limits::ROUTES_NAMED);
-        let mut totals = self.history.sum(stretch.after, stretch.until);
-        if cx.ledger.ruleset() < ARBITER_SINCE {
-            // Older controllers cannot read that kind from the log.
-            totals.shed = 0;
-        }
+        let totals = self.history.sum(stretch.after, stretch.until);
         let kind = totals.commonest();
         Failing { scope: stretch.scope, share: stretch.share, kind, routes, is_over: false }
     }

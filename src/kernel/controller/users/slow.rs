@@ -7,7 +7,6 @@ use biplane_model::{Collect as _, DrillId, Epoch, GroupName, MemberId, Moment, R
 use serde::{Deserialize, Serialize};
 
 use crate::controller::compare::learned::Learned;
-use crate::controller::member::peers::Peers;
 use crate::controller::paths::registry::pass_on;
 use crate::controller::peer::PeerMessage;
 use crate::controller::{Context, Sink, limits};
@@ -44,7 +43,7 @@ pub(crate) struct SlowPlanes {
 
 impl SlowPlanes {
     /// Shares this controller's findings once in each window, if any group has `when_slow`.
-    pub(crate) fn share(&mut self, cx: &Context, out: &mut Sink, peers: &Peers, learned: &Learned) {
+    pub(crate) fn share(&mut self, cx: &Context, out: &mut Sink, learned: &Learned) {
         if std::mem::replace(&mut self.shared, learned.revision()) == learned.revision() {
             return;
         }
@@ -60,7 +59,7 @@ impl SlowPlanes {
             Some((group.clone(), Finding { epoch, drill, text }))
         });
         let findings: BTreeMap<_, _> = findings.take(limits::SLOW_GROUPS).collect_map();
-        pass_on(cx, out, peers, &findings, PeerMessage::Slow);
+        pass_on(cx, out, &findings, PeerMessage::Slow);
         self.on_findings(cx, cx.me, findings);
     }
 

@@ -7,7 +7,7 @@ use super::records::UserRecords;
 use crate::controller::Context;
 use crate::controller::alarm::conditions::Conditions;
 use crate::controller::paths::survey::Survey;
-use crate::ledger::{ARBITER_SINCE, AlarmKind};
+use crate::ledger::AlarmKind;
 use crate::served::History;
 use crate::switchover::Step;
 
@@ -29,9 +29,6 @@ pub(crate) fn conditions_of_vanished(
     all: &mut Conditions,
 ) {
     let (ledger, now) = (&cx.ledger, cx.wall_now());
-    if ledger.ruleset() < ARBITER_SINCE {
-        return;
-    }
     for (group, record) in &records.groups {
         let Some(last) = ledger.last_switchover(group) else { continue };
         let Some(routed) = last.steps.iter().rfind(|it| it.step == Step::Routed) else { continue };

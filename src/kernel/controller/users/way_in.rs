@@ -4,14 +4,11 @@ use std::collections::BTreeSet;
 
 use crate::controller::paths::survey::Survey;
 use crate::controller::{Context, Sink};
-use crate::ledger::{Command, DeadWayIn, SITES_SINCE, Withdrawal};
+use crate::ledger::{Command, DeadWayIn, Withdrawal};
 
 /// Proposes the votes on each group for which they make another finding than the logged one.
 pub(crate) fn propose_ways_in(cx: &Context, out: &mut Sink, survey: &Survey<'_>) {
     let ledger = &cx.ledger;
-    if ledger.ruleset() < SITES_SINCE {
-        return;
-    }
     let logged = ledger.groups().iter().filter(|(_, state)| state.dead_way_in.is_some());
     let mut groups: BTreeSet<_> = logged.map(|(group, _)| group).collect();
     if survey.has_dead_way_in() {

@@ -111,7 +111,7 @@ impl View {
         let pages =
             |group: &&GroupName| Some(((*group).clone(), self.pages_for(&report.gateway, group)?));
         Some(CarrierChecks {
-            accepts_served: self.ledger.ruleset() >= crate::ledger::SERVED_SINCE,
+            accepts_served: true,
             usual: self.paths.usual_routes(|group| groups.contains(group), self.made),
             pages: groups.iter().filter_map(pages).collect_map(),
             controller: config.name_of(self.member)?.clone(),

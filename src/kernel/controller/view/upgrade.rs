@@ -61,7 +61,7 @@ impl View {
                  {ruleset} to {ready}{by_itself}"
             ));
         }
-        let newest = known.values().flatten().copied().max().filter(|_| ruleset > 1)?;
+        let newest = known.values().flatten().copied().max().filter(|_| self.cluster.is_some())?;
         let behind = known.iter().filter(|(_, known)| **known != Some(newest));
         let behind: Vec<&str> = behind.map(|(name, _)| name.as_str()).collect();
         (newest > ruleset && !behind.is_empty()).then(|| {

@@ -9,9 +9,8 @@ use super::person::{end_logins, person};
 use super::token::{TokenChange, TokenState};
 use crate::ledger::approval::apply::void_requests_of;
 use crate::ledger::author::Attribution;
-use crate::ledger::since::EXPIRED_GO_SINCE;
 use crate::ledger::state::{Entry, Ledger};
-use crate::ledger::{Applied, EventKind, Outcome, RefusalReason, limits};
+use crate::ledger::{Applied, EventKind, Outcome, RefusalReason, Ruleset, limits};
 
 pub(crate) fn change_token(
     ledger: &mut Ledger,
@@ -96,7 +95,7 @@ fn drop_expired(
         let over = expires.0.saturating_add(spare) <= ledger.wall.0;
         over.then(|| (expires, name.clone()))
     };
-    let known = ledger.ruleset() >= EXPIRED_GO_SINCE;
+    let known = ledger.has(Ruleset::V3);
     let first = ledger.tokens().iter().filter_map(over).min().filter(|_| known);
     let Some((expired, name)) = first else { return Err(RefusalReason::TooManyTokens) };
     Arc::make_mut(&mut ledger.access.tokens).remove(&name);

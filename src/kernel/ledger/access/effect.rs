@@ -7,7 +7,7 @@ use biplane_model::{GroupName, PlaneName, RuleName};
 
 use crate::drill::DrillKind;
 use crate::lease::OrderWish;
-use crate::ledger::{ARBITER_SINCE, AlarmKind, Command, Ledger, SwitchCommand};
+use crate::ledger::{AlarmKind, Command, Ledger, Ruleset, SwitchCommand};
 use crate::switchover::{Intervention, State};
 
 /// One thing that a command does.
@@ -261,7 +261,7 @@ impl Ledger {
 
     fn order_holds(&self, group: &GroupName, wish: &OrderWish) -> bool {
         let standby = || self.config()?.other_plane(&self.routes().get(group)?.plane);
-        self.ruleset() >= ARBITER_SINCE
+        self.has(Ruleset::V14)
             && match wish {
                 OrderWish::Maintain { .. } => true,
                 // The repair of a standby that could not take over holds no users.

@@ -5,11 +5,11 @@ use std::sync::Arc;
 
 use biplane_model::{AskId, PersonId, PrincipalName, WallTime};
 
-use crate::ledger::{Attribution, Ledger, PERSONS_SINCE, RefusalReason, TEAMS_SINCE};
+use crate::ledger::{Attribution, Ledger, RefusalReason, Ruleset};
 
 /// Returns the person that a name identifies. In older rulesets, all names are opaque.
 pub(super) fn person(name: &str, ruleset: u32) -> Option<PersonId> {
-    PersonId::in_name(name).filter(|_| ruleset >= PERSONS_SINCE)
+    PersonId::in_name(name).filter(|_| ruleset >= Ruleset::V12.number())
 }
 
 impl Ledger {
@@ -23,7 +23,7 @@ impl Ledger {
 
     /// Returns whether a name is revoked for good. A person whose logins were ended may log in again.
     pub(crate) fn is_revoked(&self, name: &str) -> bool {
-        self.ruleset() >= TEAMS_SINCE
+        self.has(Ruleset::V13)
             && self.person(name).is_none()
             && self.tokens().get(name).is_some_and(|token| token.revoked.is_some())
     }

@@ -8,7 +8,7 @@
 use biplane_model::{AccessRole, PrincipalName, reasons};
 
 use crate::ledger::{
-    Command, Ledger, MemberCommand, PROPOSER_SINCE, RefusalReason, RequestKey, SwitchCommand,
+    Command, Ledger, MemberCommand, RefusalReason, RequestKey, Ruleset, SwitchCommand,
 };
 
 /// Returns whether the ledger has a token with this name and the role `proposer`.
@@ -20,8 +20,7 @@ fn has_proposer_token(ledger: &Ledger, name: &str) -> bool {
 /// Returns whether a proposer sent this command. Older rulesets ignore the flag, as older versions
 /// do.
 pub(crate) fn is_from_proposer(ledger: &Ledger, switch: &SwitchCommand) -> bool {
-    ledger.ruleset() >= PROPOSER_SINCE
-        && (switch.proposer || has_proposer_token(ledger, &switch.by))
+    ledger.has(Ruleset::V11) && (switch.proposer || has_proposer_token(ledger, &switch.by))
 }
 
 /// Returns the refusal if `by` is a proposer, and its command is not a proposal.

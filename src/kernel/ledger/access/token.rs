@@ -62,11 +62,6 @@ impl TokenChange {
     pub const fn creates_proposer(&self) -> bool {
         matches!(self, Self::Create { role: AccessRole::Proposer, .. })
     }
-
-    /// Returns whether this limits a token to teams. An older version would take it for all groups.
-    pub(crate) fn names_teams(&self) -> bool {
-        matches!(self, Self::Create { teams, .. } if !teams.is_empty())
-    }
 }
 
 store! {

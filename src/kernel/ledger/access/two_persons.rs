@@ -6,7 +6,7 @@
 use biplane_model::{DrillId, GroupName, PlaneName, Reason, reasons};
 
 use crate::drill::SiteDrillKind;
-use crate::ledger::{Command, Effect, EffectKind, Evidence, Ledger, RefusalReason, TEAMS_SINCE};
+use crate::ledger::{Command, Effect, EffectKind, Evidence, Ledger, RefusalReason, Ruleset};
 use crate::switchover::Switchover;
 
 /// A drill's duty to bring a group back.
@@ -41,7 +41,7 @@ impl Ledger {
         &'a self,
         group: &'a GroupName,
     ) -> impl Iterator<Item = &'a GroupName> {
-        let followers = self.followers_of(group).filter(|_| self.ruleset() >= TEAMS_SINCE);
+        let followers = self.followers_of(group).filter(|_| self.has(Ruleset::V13));
         let moved = std::iter::once(group).chain(followers);
         moved.filter(|it| self.settings.group(it).is_some_and(|settings| settings.two_persons))
     }
@@ -82,7 +82,7 @@ impl Ledger {
     pub(crate) fn against_unreturnable_drill(&self, group: &GroupName) -> Option<Reason> {
         let home = &self.routes().get(group)?.plane;
         let is_barred = self.drained().contains_key(home) || self.unstable(group, home);
-        (self.ruleset() >= TEAMS_SINCE && is_barred && self.takes_two(group)).then(|| {
+        (self.has(Ruleset::V13) && is_barred && self.takes_two(group)).then(|| {
             reasons::drill_could_not_return(&RefusalReason::TwoPersons(group.clone()), home)
         })
     }
@@ -99,7 +99,7 @@ impl Ledger {
             takes_part.then_some((drill.id, &drill.home))
         };
         let (drill, home) = own.or_else(of_site)?;
-        (self.ruleset() >= TEAMS_SINCE && self.takes_two(group)).then_some(OwedReturn {
+        (self.has(Ruleset::V13) && self.takes_two(group)).then_some(OwedReturn {
             drill,
             group,
             home,

@@ -14,14 +14,12 @@ use crate::ledger::author::{Attribution, shortened};
 use crate::ledger::round::reports::forget_flaps;
 use crate::ledger::state::{Entry, Ledger};
 use crate::ledger::switchover::budget::reset_budget;
-use crate::ledger::{
-    ARBITER_SINCE, Applied, EventKind, Outcome, RefusalReason, TEAMS_SINCE, limits,
-};
+use crate::ledger::{Applied, EventKind, Outcome, RefusalReason, Ruleset, limits};
 
 impl Ledger {
     /// Returns whether the text of an open alarm of this kind follows its condition.
     pub(crate) fn rewords(&self, kind: AlarmKind) -> bool {
-        kind.is_reworded() || (kind == AlarmKind::Certificate && self.ruleset() >= ARBITER_SINCE)
+        kind.is_reworded() || (kind == AlarmKind::Certificate && self.has(Ruleset::V14))
     }
 }
 
@@ -236,7 +234,7 @@ fn queue_notice(
 
 /// Returns whether a receiver gets the alarms that a merged one covers.
 pub(super) fn needs_each_alarm(ledger: &Ledger) -> bool {
-    ledger.ruleset() >= TEAMS_SINCE && ledger.config().is_some_and(|it| it.needs_each_alarm())
+    ledger.has(Ruleset::V13) && ledger.config().is_some_and(|it| it.needs_each_alarm())
 }
 
 /// Records that `target` lacks neither `notice` nor an earlier one, and drops the notifications

@@ -17,10 +17,9 @@ use biplane_model::{
 use super::apply::{clear_alarm, needs_each_alarm, raise_alarm};
 use super::kind::AlarmKind;
 use super::state::{Alarm, Condition};
-use crate::ledger::since::{ARBITER_SINCE, ATTEMPTS_SINCE};
 use crate::ledger::state::{Entry, Ledger};
 use crate::ledger::users::errors::left_for_user_errors;
-use crate::ledger::{Applied, WATCHED_SINCE, limits};
+use crate::ledger::{Applied, Ruleset, limits};
 use crate::switchover::{FailedCheck, Kind, State, Step, Switchover};
 
 /// Returns whether Biplane started the switchover on its own, as a failover or failback outside a
@@ -56,7 +55,7 @@ pub(crate) fn update_failover_alarms(ledger: &mut Ledger, entry: &mut Entry) {
     let concerns = |applied: &Applied| {
         matches!(applied, Applied::Switchover(_) | Applied::Configured | Applied::Routed(_))
     };
-    if ledger.ruleset() < WATCHED_SINCE || !entry.applied.iter().any(concerns) {
+    if !ledger.has(Ruleset::V8) || !entry.applied.iter().any(concerns) {
         return;
     }
     end_failovers(ledger, entry);
@@ -148,7 +147,7 @@ fn seen_down(ledger: &Ledger, switchover: &Switchover) -> Option<Reason> {
         }
     }
     let observers = config.all_observers().count();
-    if ledger.ruleset() >= ATTEMPTS_SINCE {
+    if ledger.has(Ruleset::V13) {
         // A service that only a minority has voted on did not decide the failover.
         down.retain(|_, votes| 2 * *votes > observers);
     }
@@ -207,7 +206,7 @@ fn end_text(ledger: &Ledger, alarm: &Alarm, group: &GroupName) -> Option<Reason>
             _ if ledger.watched_move(group).is_some_and(|(_, it, _)| it.id == *id) => {
                 reasons::trial_moved(&group, &from, &to, &whole_ms(limits::MOVE_WATCHED))
             }
-            _ if ledger.ruleset() >= ARBITER_SINCE => {
+            _ if ledger.has(Ruleset::V14) => {
                 let bound = max_outage_ms(ledger, switchover);
                 reasons::failover_served(&group, &from, &to, &recovery_ms(switchover), &bound)
             }
@@ -280,7 +279,7 @@ fn shared_end_text(ledger: &Ledger, alarm: &Alarm) -> Option<Reason> {
         .then(|| reasons::failovers_unfinished(&others.len(), &first_few(&others)));
     if unverified.is_empty() && broken.is_empty() {
         let count = moved.len();
-        return Some(if ledger.ruleset() >= ARBITER_SINCE {
+        return Some(if ledger.has(Ruleset::V14) {
             reasons::failovers_served(&count, &way, &slowest, &longest, &stuck, &unfinished)
         } else {
             reasons::failovers_done(&count, &way, &longest, &stuck, &unfinished)

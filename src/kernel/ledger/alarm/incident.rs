@@ -10,7 +10,7 @@ use serde::{Deserialize, Serialize};
 
 use super::kind::AlarmKind;
 use super::state::{Alarm, Alarms, Condition};
-use crate::ledger::{ARBITER_SINCE, Ledger, limits};
+use crate::ledger::{Ledger, Ruleset, limits};
 
 /// The incident to which an alarm belongs.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -82,7 +82,7 @@ impl Alarm {
 
 /// Returns the incident of a new alarm. A ticket opens none.
 pub(super) fn incident_of(ledger: &Ledger, id: AlarmId, new: &Condition) -> Option<Incident> {
-    if ledger.ruleset() < ARBITER_SINCE {
+    if !ledger.has(Ruleset::V14) {
         return None;
     }
     let mut open = ledger.alarms_kept().open.values();

@@ -4,7 +4,6 @@ use biplane_model::named;
 use serde::{Deserialize, Serialize};
 
 use super::audience::Severity;
-use crate::ledger::{DATABASES_SINCE, EVIDENCE_SINCE, INSIGHT_SINCE, RESTORE_SINCE, WATCHED_SINCE};
 
 named! {
     /// The kind of problem that an alarm reports.
@@ -155,39 +154,5 @@ impl AlarmKind {
                 | Self::Answers
                 | Self::Work
         )
-    }
-
-    /// Returns the lowest ruleset under which controllers can read this kind from the log.
-    pub const fn needs_ruleset(self) -> u32 {
-        match self {
-            Self::Failover | Self::Check | Self::DnsBehind | Self::Ahead => WATCHED_SINCE,
-            Self::Backup | Self::Restore | Self::OldController | Self::Upgrade => RESTORE_SINCE,
-            Self::Database => DATABASES_SINCE,
-            Self::PublicCertificate | Self::Answers | Self::Work => crate::ledger::ARBITER_SINCE,
-            Self::UsersFail => crate::ledger::SERVED_SINCE,
-            Self::Comparison => INSIGHT_SINCE,
-            Self::Duplicate | Self::Storage | Self::OutdatedFile => crate::ledger::OPERATIONS_SINCE,
-            Self::NotReady | Self::PathBroken | Self::SiteLost => EVIDENCE_SINCE,
-            Self::Ask
-            | Self::Held
-            | Self::Budget
-            | Self::Unstable
-            | Self::Stuck
-            | Self::MemberLost
-            | Self::MemberIsolated
-            | Self::MemberApart
-            | Self::Clock
-            | Self::Certificate
-            | Self::GatewayLost
-            | Self::GatewayBehind
-            | Self::Logins
-            | Self::Notify
-            | Self::DeviceFailed
-            | Self::Lag
-            | Self::Drill
-            | Self::Agent
-            | Self::Standby
-            | Self::More => crate::ledger::since::ALARMS_SINCE,
-        }
     }
 }

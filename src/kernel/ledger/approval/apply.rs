@@ -13,10 +13,9 @@ use biplane_model::{AskId, GroupName, PrincipalName, QuestionId, Reason, Switcho
 
 use super::ask::{ApprovalKey, ApprovalRequest, AskState};
 use crate::ledger::author::Attribution;
-use crate::ledger::since::{DENIALS_SINCE, TEAMS_SINCE};
 use crate::ledger::state::{Entry, Ledger};
 use crate::ledger::switchover::checks::{check_base, check_round};
-use crate::ledger::{Applied, EventKind, Evidence, KINDS_SINCE, Move};
+use crate::ledger::{Applied, EventKind, Evidence, Move, Ruleset};
 use crate::policy::Decision;
 use crate::switchover::{FailedCheck, Origin};
 
@@ -60,7 +59,7 @@ pub(crate) fn request_approval(
 /// Drops the oldest closed requests. A denial stays until it expires, because only its expiry
 /// allows a new request for its group.
 pub(crate) fn forget_old_asks(ledger: &mut Ledger) {
-    let keeps_denials = ledger.ruleset() >= DENIALS_SINCE;
+    let keeps_denials = ledger.has(Ruleset::V11);
     let groups = ledger.groups.all();
     ledger.approvals.forget_old(|ask| {
         keeps_denials && groups.get(&ask.group).is_some_and(|state| state.ask == Some(ask.id))
@@ -220,7 +219,7 @@ pub(crate) fn expire_asks(ledger: &mut Ledger, entry: &mut Entry, allowance: Dur
 fn held_by(ledger: &Ledger, id: AskId) -> Option<Reason> {
     let group = &ledger.asks().get(&id)?.group;
     let forbidden = ledger.facts(group, Evidence::Reports)?.forbidden();
-    (!forbidden.is_empty() && ledger.ruleset() >= KINDS_SINCE).then(|| reasons::several(&forbidden))
+    (!forbidden.is_empty() && ledger.has(Ruleset::V6)).then(|| reasons::several(&forbidden))
 }
 
 /// Closes the requests of groups that were removed from the configuration.
@@ -272,7 +271,7 @@ pub(crate) fn void_proposals(ledger: &mut Ledger, entry: &mut Entry) {
 
 /// Closes the requests that a revoked name has made, or has approved and that are not carried out yet.
 pub(crate) fn void_requests_of(ledger: &mut Ledger, entry: &mut Entry, name: &PrincipalName) {
-    if ledger.ruleset() < TEAMS_SINCE {
+    if !ledger.has(Ruleset::V13) {
         return;
     }
     let rests_on_name = |ask: &&Arc<ApprovalRequest>| {

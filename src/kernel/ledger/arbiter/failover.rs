@@ -3,7 +3,7 @@
 use biplane_model::{GroupName, PlaneName};
 
 use super::{Intent, Stage};
-use crate::ledger::{ARBITER_SINCE, Evidence, Ledger, Move};
+use crate::ledger::{Evidence, Ledger, Move, Ruleset};
 use crate::policy::{Facts, Hold, holds_in_outage};
 use crate::switchover::{Origin, State, Switchover};
 
@@ -62,7 +62,7 @@ impl Ledger {
     }
 
     fn exclusive_switchover(&self, group: &GroupName) -> Option<&Switchover> {
-        self.tenure(group).filter(|_| self.ruleset() >= ARBITER_SINCE)?;
+        self.tenure(group).filter(|_| self.has(Ruleset::V14))?;
         self.last_switchover(group).map(AsRef::as_ref)
     }
 }

@@ -24,7 +24,8 @@ use biplane_model::{GroupName, LedgerTime, PlaneName, Reason, RuleName, Switchov
 
 use super::switchover::admit::fail_on_first;
 use super::switchover::checks::moved;
-use super::{ARBITER_SINCE, Ledger, Move, RefusalReason, limits};
+use super::{Ledger, Move, RefusalReason, limits};
+use crate::ledger::Ruleset;
 use crate::policy::{Facts, Hold, holds};
 use crate::switchover::{
     AcceptedLoss, Handover, Impact, Kind, Origin, State, Switchover, forced_skips,
@@ -157,7 +158,7 @@ pub(crate) fn admit_at(
     if !overrides.is_empty() {
         skipped.extend(start::rules_broken(ledger, moved, overrides));
     }
-    let has_arbiter = ledger.ruleset() >= ARBITER_SINCE;
+    let has_arbiter = ledger.has(Ruleset::V14);
     Ok(Switchover {
         id: SwitchoverId { index: ledger.index, nth: 0 },
         group: moved.group.clone(),

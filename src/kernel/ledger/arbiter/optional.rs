@@ -4,7 +4,7 @@ use biplane_model::{Field, GroupName, PlaneName, Reason, reasons};
 
 use super::Intent;
 use super::steps::check_holds;
-use crate::ledger::{ARBITER_SINCE, Evidence, Ledger, Move, RefusalReason};
+use crate::ledger::{Evidence, Ledger, Move, RefusalReason, Ruleset};
 use crate::policy::{Decision, Hold, Mode, MoveKind, decide};
 use crate::switchover::Origin;
 
@@ -64,7 +64,7 @@ impl Ledger {
 
     /// Returns the hold against an unattended move to `plane`, if no failover could leave it again.
     pub(crate) fn no_way_out(&self, group: &GroupName, plane: &PlaneName) -> Option<Hold> {
-        let back = self.settings.other_plane(plane).filter(|_| self.ruleset() >= ARBITER_SINCE)?;
+        let back = self.settings.other_plane(plane).filter(|_| self.has(Ruleset::V14))?;
         let hold =
             self.holds_if_failed(group, back).into_iter().find(|it| it.stops(MoveKind::Onward))?;
         Some(Hold::NoWayOut(reasons::hold_no_way_out(plane, &hold)))

@@ -8,18 +8,15 @@ use biplane_model::{GroupName, PlaneName, Reason, ReasonKind, RuleName, reasons}
 use super::{Intent, before_14, optional};
 use crate::ledger::conditions::rules::known_rules;
 use crate::ledger::facts::rules_against_manual_move;
-use crate::ledger::since::ATTEMPTS_SINCE;
 use crate::ledger::switchover::checks::check_base;
-use crate::ledger::{
-    ARBITER_SINCE, AlarmKind, CONCERNS_SINCE, Evidence, Ledger, Move, RefusalReason,
-};
+use crate::ledger::{AlarmKind, Evidence, Ledger, Move, RefusalReason, Ruleset};
 use crate::policy::{Hold, MoveKind, WhenBothDown};
 use crate::switchover::{AcceptedLoss, Kind, Origin, State};
 
 pub(super) fn obstacles(ledger: &Ledger, intent: &Intent) -> Vec<RefusalReason> {
     let Intent { moved, origin, kind, accepted_loss, overrides, .. } = intent;
     let own = match origin.is_optional() {
-        true if ledger.ruleset() >= ARBITER_SINCE => optional::check(ledger, intent),
+        true if ledger.has(Ruleset::V14) => optional::check(ledger, intent),
         true => before_14::check(ledger, intent),
         false => Ok(()),
     };
@@ -94,7 +91,7 @@ fn against_move(
     let forced = kind == Kind::Forced;
     if route.plane == *to && !ledger.is_split(group) && !(forced && may_not_act(ledger, group, to))
     {
-        let is_stopped = ledger.ruleset() >= CONCERNS_SINCE
+        let is_stopped = ledger.has(Ruleset::V13)
             && ledger.database(group).is_some()
             && may_not_act(ledger, group, to);
         against.push(if is_stopped {
@@ -147,8 +144,7 @@ fn holds_against(
 /// the service, wait for that program in vain, and return.
 fn unmeasured_lag(ledger: &Ledger, group: &GroupName) -> Option<Reason> {
     let text = &ledger.alarms_kept().about(AlarmKind::Lag, group.as_str())?.condition.text;
-    (ledger.ruleset() >= ATTEMPTS_SINCE && text.is_kind(ReasonKind::LagUnmeasured))
-        .then(|| text.clone())
+    (ledger.has(Ruleset::V13) && text.is_kind(ReasonKind::LagUnmeasured)).then(|| text.clone())
 }
 
 /// Returns the holds that stop a kind of move whatever the request says, as they stop a failover.

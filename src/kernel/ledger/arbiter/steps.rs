@@ -9,8 +9,7 @@ use biplane_model::reasons;
 use super::start::holds_of_any_request;
 use super::{Intent, Stage, optional};
 use crate::ledger::facts::rules_against_manual_move;
-use crate::ledger::since::RECHECKS_SINCE;
-use crate::ledger::{ARBITER_SINCE, Ledger, RefusalReason};
+use crate::ledger::{Ledger, RefusalReason, Ruleset};
 use crate::policy::{Hold, MoveKind};
 use crate::switchover::{Kind, Origin, Switchover};
 
@@ -55,8 +54,7 @@ pub(super) fn opening(ledger: &Ledger, switchover: &Switchover) -> Vec<Hold> {
 pub(super) fn undoing(ledger: &Ledger, switchover: &Switchover) -> Vec<Hold> {
     let Switchover { group, from, to, .. } = switchover;
     let source = ledger.reported(group, from);
-    let is_down =
-        ledger.ruleset() >= ARBITER_SINCE && source.down > 0 && ledger.reported(group, to).good();
+    let is_down = ledger.has(Ruleset::V14) && source.down > 0 && ledger.reported(group, to).good();
     Vec::from_iter(
         is_down.then(|| Hold::TargetNotGood(reasons::return_target_down(from, &source.reason()))),
     )
@@ -78,7 +76,7 @@ fn holds_against(ledger: &Ledger, switchover: &Switchover, point: MoveKind) -> V
 }
 
 fn is_rechecked(ledger: &Ledger, switchover: &Switchover) -> bool {
-    ledger.ruleset() >= RECHECKS_SINCE
+    ledger.has(Ruleset::V12)
         && switchover.kind != Kind::Forced
         && !mutants::active(Mutant::M140AdmittedOnce)
 }
@@ -109,7 +107,7 @@ pub(crate) fn check_holds(holds: impl IntoIterator<Item = Hold>) -> Result<(), R
 /// can remove the obstacle.
 pub(crate) fn check_resume(ledger: &Ledger, switchover: &Switchover) -> Result<(), RefusalReason> {
     // One operator may move a group that has failed, but not once it has recovered.
-    if ledger.ruleset() >= RECHECKS_SINCE
+    if ledger.has(Ruleset::V12)
         && is_by_one_operator(switchover)
         && ledger.takes_two(&switchover.group)
     {

@@ -4,7 +4,7 @@ use biplane_model::{DatabaseRole, Field, GroupName, PlaneName, Reason, reasons};
 
 use super::{Intent, Stage};
 use crate::drill::limits::{HOME_PAUSE, REJOIN_GRACE};
-use crate::ledger::{ARBITER_SINCE, Ledger, Move, RefusalReason};
+use crate::ledger::{Ledger, Move, RefusalReason, Ruleset};
 use crate::policy::Hold;
 use crate::switchover::{Origin, State, Switchover};
 
@@ -41,7 +41,7 @@ impl Ledger {
     /// Returns whether a deadline or a return needs ledger time to pass.
     pub(crate) fn awaits_deadline(&self) -> bool {
         let is_running = |it: &Switchover| !it.state.ended() && it.deadline > Some(self.time);
-        self.ruleset() >= ARBITER_SINCE
+        self.has(Ruleset::V14)
             && (self.drills().running().any(|it| it.until.is_some_and(|until| until <= self.time))
                 || self.site_drill().is_some()
                 || self.last_evacuation().is_some_and(|it| !it.returning.is_empty())

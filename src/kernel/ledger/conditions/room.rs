@@ -7,8 +7,7 @@ use std::collections::BTreeSet;
 use biplane_model::{GroupName, PlaneName, QuestionId, Reason, RuleName, reasons};
 
 use super::rules::presence;
-use crate::ledger::since::RECHECKS_SINCE;
-use crate::ledger::{ARBITER_SINCE, Evidence, Ledger};
+use crate::ledger::{Evidence, Ledger, Ruleset};
 use crate::policy::{Demand, Hold, Mode, ProposedMove, Rule};
 
 impl Ledger {
@@ -62,7 +61,7 @@ impl Ledger {
 }
 
 fn rules(ledger: &Ledger) -> impl Iterator<Item = (&RuleName, &Rule)> {
-    let config = ledger.config().filter(|_| ledger.ruleset() >= RECHECKS_SINCE);
+    let config = ledger.config().filter(|_| ledger.has(Ruleset::V12));
     config.into_iter().flat_map(|config| &config.rules)
 }
 
@@ -86,7 +85,7 @@ fn needs_room(ledger: &Ledger, group: &GroupName, target: usize, evidence: Evide
     };
     let Some(settings) = config.groups.get(group) else { return false };
     let source = 1 - target;
-    let is_free = || match ledger.ruleset() >= ARBITER_SINCE {
+    let is_free = || match ledger.has(Ruleset::V14) {
         // A switchover under way may be this very failover.
         true => ledger
             .holds_if_failed(group, &config.planes[target].name)

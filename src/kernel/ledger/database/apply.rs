@@ -19,9 +19,7 @@ use crate::lease::{
 };
 use crate::ledger::author::shortened;
 use crate::ledger::state::{Entry, Ledger};
-use crate::ledger::{
-    ARBITER_SINCE, Applied, AskState, CONCERNS_SINCE, Cluster, EventKind, Outcome, RefusalReason,
-};
+use crate::ledger::{Applied, AskState, Cluster, EventKind, Outcome, RefusalReason, Ruleset};
 use crate::policy::Hold;
 use crate::switchover::State;
 
@@ -95,7 +93,7 @@ pub(crate) fn agent_registered(
     if let Some((_, epoch)) = active.filter(|(plane, _)| **plane == holder.plane)
         && ledger.database(group).is_some()
     {
-        let keeps = ledger.ruleset() >= ARBITER_SINCE;
+        let keeps = ledger.has(Ruleset::V14);
         change(ledger, entry, group, |status| {
             if keeps {
                 status.keep_for_process(&holder.plane, &holder.holder, epoch);
@@ -119,13 +117,13 @@ pub(crate) fn lease_began(
         // After a restore, the log does not know what has run since its guarantee.
         let is_current = ledger.database(group).and_then(|(_, it)| it.measured_in())
             == Some(ledger.generation());
-        let keeps = ledger.ruleset() >= ARBITER_SINCE && is_current;
+        let keeps = ledger.has(Ruleset::V14) && is_current;
         // Only a registered agent gets a lease, so until one registers, the server cannot start.
         let may_start = !keeps
             || ledger.tenure(group).is_none_or(|lease| {
                 lease.seats().iter().any(|(it, known)| it.plane == *plane && !known.gateway)
             });
-        let began = (ledger.ruleset() >= ARBITER_SINCE).then_some(entry.index);
+        let began = (ledger.has(Ruleset::V14)).then_some(entry.index);
         change(ledger, entry, group, |status| {
             if let Some(index) = began {
                 status.count_promotions(plane, index);
@@ -159,7 +157,7 @@ pub(crate) fn report(
     if let Err(why) = check_report(ledger, holder, &group, &report) {
         return Outcome::Leases { refused: BTreeMap::from([(group, why)]) };
     }
-    if ledger.ruleset() < CONCERNS_SINCE {
+    if !ledger.has(Ruleset::V13) {
         // A controller of an older version does not read these fields.
         (report.state.concerns, report.state.obeyed) = (Vec::new(), None);
         report.replication.iter_mut().for_each(|it| it.is_partial = false);
@@ -175,7 +173,7 @@ pub(crate) fn report(
     let known: BTreeMap<_, _> = known
         .flat_map(|it| Vec::from_iter(it.stores().map(|(name, store)| (name.clone(), store))))
         .collect_map();
-    stores.retain(|name, _| known.contains_key(name) && ledger.ruleset() >= ARBITER_SINCE);
+    stores.retain(|name, _| known.contains_key(name) && ledger.has(Ruleset::V14));
     for store in stores.values_mut() {
         store.state = std::mem::take(&mut store.state).bounded();
         store.progress.take_if(|it| it.history.len() > DATABASE_TEXT);
@@ -192,7 +190,7 @@ pub(crate) fn report(
         note_fork(ledger, entry, &group, &report.plane, (name, store.engine), fork);
     }
     let (at, wall) = (ledger.time, ledger.wall);
-    let keeps = ledger.ruleset() >= ARBITER_SINCE;
+    let keeps = ledger.has(Ruleset::V14);
     let has_members = ledger.has_members(&group);
     let claims = has_members && report.replication.is_some();
     change(ledger, entry, &group, |status| {
@@ -269,7 +267,7 @@ fn check_report(
     if superseded || claim.is_some_and(|it| it.outdates(holder, report)) {
         return Err(RefusalReason::Lease(TenureError::OldReport {}));
     }
-    let keeps = ledger.ruleset() >= ARBITER_SINCE;
+    let keeps = ledger.has(Ruleset::V14);
     let fence =
         lease.fence_standing().filter(|it| it.plane == *plane && Some(it.index) == report.fence);
     let is_stopped = report.state.role == DatabaseRole::Stopped;

@@ -8,7 +8,7 @@ use biplane_model::{
 };
 
 use crate::lease::Store;
-use crate::ledger::{ARBITER_SINCE, Ledger};
+use crate::ledger::{Ledger, Ruleset};
 use crate::switchover::{State, Step, Switchover};
 
 /// Age in milliseconds up to which the standby's last known position counts as caught up. Polling and one round
@@ -18,7 +18,7 @@ const CAUGHT_UP_MS: u64 = 1_500;
 impl Ledger {
     /// Returns the log index of the planned move that is about to stop the group's database.
     pub(crate) fn catching_up(&self, group: &GroupName) -> Option<u64> {
-        self.database(group).filter(|(_, it)| it.adopted && self.ruleset() >= ARBITER_SINCE)?;
+        self.database(group).filter(|(_, it)| it.adopted && self.has(Ruleset::V14))?;
         let last = self.last_switchover(group)?;
         let is_lossless = last.graceful() && last.handover.accepted_loss.is_none();
         (last.state == State::Prechecking && is_lossless).then_some(last.id.index)

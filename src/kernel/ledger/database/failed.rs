@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use biplane_model::{ConcernKind, DatabaseRole, GroupName, Reason, WallTime, reasons, whole_ms};
 
-use crate::ledger::{ARBITER_SINCE, Ledger};
+use crate::ledger::{Ledger, Ruleset};
 use crate::switchover::Kind;
 
 /// Time in which health checks confirm an agent's error about its primary, and in which gateways forget the failures
@@ -40,7 +40,7 @@ impl Ledger {
     /// Returns whether a group that this one needs has failed or is moving, which fails its checks on both planes.
     pub(crate) fn lacks_needed(&self, group: &GroupName) -> bool {
         let mut needed = self.settings.group(group).into_iter().flat_map(|it| it.needed());
-        self.ruleset() >= ARBITER_SINCE
+        self.has(Ruleset::V14)
             && (self.is_paused_by_needed(group, self.wall)
                 || needed.any(|it| {
                     self.in_flight(it) || self.fault_of_database(it, Duration::MAX).is_some()

@@ -10,7 +10,7 @@ use biplane_model::{
 
 use super::state::{DatabaseStatus, Logged};
 use crate::lease::{DatabaseReport, Fence, GroupLease, ReplicationReport, Store, StoreProgress};
-use crate::ledger::{ARBITER_SINCE, CONCERNS_SINCE, DATABASES_SINCE, Ledger};
+use crate::ledger::{Ledger, Ruleset};
 use crate::switchover::{AcceptedLoss, DataLoss, StoreLoss, Switchover};
 
 /// The lag, in milliseconds, up to which a standby probably has every write of a primary that has
@@ -23,7 +23,7 @@ impl Ledger {
     pub fn data_loss(&self, group: &GroupName, to: &PlaneName) -> Option<DataLoss> {
         let loss = self.data_loss_with_lag(group, to)?;
         // The lag is no estimate: a primary that is cut off writes on until its lease ends.
-        let estimate_ms = loss.estimate_ms.filter(|_| self.ruleset() < CONCERNS_SINCE);
+        let estimate_ms = loss.estimate_ms.filter(|_| !self.has(Ruleset::V13));
         Some(DataLoss { estimate_ms, ..loss })
     }
 
@@ -106,7 +106,7 @@ impl Ledger {
         to: &PlaneName,
         accepted: Option<AcceptedLoss>,
     ) -> Option<Reason> {
-        let lease = self.tenure(group).filter(|_| self.ruleset() >= DATABASES_SINCE)?;
+        let lease = self.tenure(group).filter(|_| self.has(Ruleset::V12))?;
         let (from, epoch) = lease.active().filter(|(active, _)| *active != to)?;
         let Some((settings, status)) = self.database(group) else {
             return self.against_fence_by_hook(group, to, accepted);
@@ -131,9 +131,7 @@ impl Ledger {
         let guaranteed = guarantee(status, lease).is_some();
         let is_close = loss.estimate_ms.is_some_and(|lag| lag <= POLLING_LAG_MS);
         let halted = match role(from) {
-            Some(DatabaseRole::Unresponsive | DatabaseRole::Stopped)
-                if self.ruleset() < ARBITER_SINCE =>
-            {
+            Some(DatabaseRole::Unresponsive | DatabaseRole::Stopped) if !self.has(Ruleset::V14) => {
                 is_close
             }
             Some(DatabaseRole::Stopped) if !is_partial(status) => {

@@ -9,7 +9,7 @@ use biplane_model::{DatabaseRole, EngineKind, GroupName, PlaneName};
 use serde::{Deserialize, Serialize};
 
 use crate::lease::{DatabaseReport, Holder};
-use crate::ledger::{ARBITER_SINCE, Ledger};
+use crate::ledger::{Ledger, Ruleset};
 
 /// Time for which an agent's report of an election inside its site holds a failover. It repeats that report
 /// every 10 s.
@@ -38,7 +38,7 @@ impl Claim {
 impl Ledger {
     /// Returns whether a plane of the group's database may have several agents.
     pub(crate) fn has_members(&self, group: &GroupName) -> bool {
-        self.ruleset() >= ARBITER_SINCE
+        self.has(Ruleset::V14)
             && self.database(group).is_some_and(|(it, _)| it.engine == EngineKind::Patroni)
     }
 

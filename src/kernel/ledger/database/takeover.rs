@@ -6,7 +6,7 @@ use biplane_model::{ConcernKind, DatabaseRole, GroupName, MaxLoss, PlaneName, Re
 use super::loss::was_never_promoted;
 use crate::health::Verdict;
 use crate::lease::OrderKind;
-use crate::ledger::{ARBITER_SINCE, CONCERNS_SINCE, Evidence, Ledger};
+use crate::ledger::{Evidence, Ledger, Ruleset};
 use crate::switchover::{State, Switchover};
 
 impl Ledger {
@@ -54,14 +54,14 @@ impl Ledger {
         else {
             return false;
         };
-        let hangs = self.ruleset() >= ARBITER_SINCE
+        let hangs = self.has(Ruleset::V14)
             && status.server(to).is_some_and(|it| it.role == DatabaseRole::Unresponsive)
             && status.last_primary.as_ref().is_some_and(|(last, _)| last == from);
         // The stores have taken over, and the source follows them, but the application has not started.
         let can_hand_back = self.starting_processes(switchover).is_some()
             && status.last_primary.as_ref().is_some_and(|(last, _)| last == to)
             && status.has_guarantee();
-        self.ruleset() >= CONCERNS_SINCE
+        self.has(Ruleset::V13)
             && (*state == State::Activating || *stuck_in == Some(State::Activating))
             && lease.active() == Some((to, epoch))
             && lease.acting(to, epoch).1 == 0
@@ -73,8 +73,7 @@ impl Ledger {
     /// Returns the evidence that the last primary, which is on `from`, could not run again.
     /// Health checks alone do not show that, because a server without the lease need not run.
     pub(crate) fn primary_down(&self, group: &GroupName, from: &PlaneName) -> Option<Reason> {
-        let (settings, status) =
-            self.database(group).filter(|_| self.ruleset() >= ARBITER_SINCE)?;
+        let (settings, status) = self.database(group).filter(|_| self.has(Ruleset::V14))?;
         if status.has_crashed {
             return Some(reasons::database_has_crashed(&settings.name, from));
         }
@@ -87,7 +86,7 @@ impl Ledger {
     /// Returns whether a switchover has taken the lease back from its target.
     pub(crate) fn is_returning(&self, switchover: &Switchover) -> bool {
         let fence = self.tenure(&switchover.group).and_then(|lease| lease.fence_standing());
-        self.ruleset() >= CONCERNS_SINCE
+        self.has(Ruleset::V13)
             && switchover.state == State::Undoing
             && fence.is_some_and(|fence| fence.plane == switchover.to)
     }

@@ -22,10 +22,7 @@ use crate::ledger::standby::apply::abort_site_drill;
 use crate::ledger::state::{Entry, Ledger};
 use crate::ledger::switchover::apply::{advance_switchover, begin_switchover};
 use crate::ledger::switchover::step::{Transition, abort_event};
-use crate::ledger::{
-    ARBITER_SINCE, Applied, AskState, DRILLS_SINCE, EVIDENCE_SINCE, EventKind, MONTHS_SINCE,
-    Outcome, RefusalReason,
-};
+use crate::ledger::{Applied, AskState, EventKind, Outcome, RefusalReason, Ruleset};
 use crate::switchover::Switchover;
 
 pub(crate) fn start_drill(
@@ -45,13 +42,13 @@ pub(super) fn begin_drill(
     entry: &mut Entry,
     wanted: DrillParams,
 ) -> Result<DrillId, RefusalReason> {
-    if ledger.ruleset() < DRILLS_SINCE {
-        return Err(RefusalReason::NeedsRuleset(DRILLS_SINCE));
+    if !ledger.has(Ruleset::V5) {
+        return Err(RefusalReason::NeedsRuleset(Ruleset::V5.number()));
     }
     let DrillParams { by, kind, group, goal_ms, stay_ms, overrides, fault, reason, scheduled } =
         wanted;
-    if kind.injects() && ledger.ruleset() < EVIDENCE_SINCE {
-        return Err(RefusalReason::NeedsRuleset(EVIDENCE_SINCE));
+    if kind.injects() && !ledger.has(Ruleset::V12) {
+        return Err(RefusalReason::NeedsRuleset(Ruleset::V12.number()));
     }
     known_rules(ledger, &overrides)?;
     let home = ledger.routes().get(&group).map(|route| route.plane.clone());
@@ -203,7 +200,7 @@ pub(crate) fn end_drill(
         FaultStep::Withdraw.apply(ledger, entry, &drill);
     }
     let there = ledger.routes().get(&drill.group).map(|route| &route.plane);
-    let moves = ledger.ruleset() >= MONTHS_SINCE && ledger.in_flight(&drill.group);
+    let moves = ledger.has(Ruleset::V7) && ledger.in_flight(&drill.group);
     if let Some(there) = there.filter(|there| **there != drill.home && !moves) {
         why = reasons::drill_ended_away(&why, &drill.group, &there);
     }
@@ -230,7 +227,7 @@ pub(crate) fn end_drill(
     // A drill that never began its move has found nothing out about the other plane.
     if matches!(verdict, Verdict::Failed | Verdict::Interrupted)
         && drill.away.is_some()
-        && ledger.ruleset() >= ARBITER_SINCE
+        && ledger.has(Ruleset::V14)
         && let Some(state) = ledger.groups.drill_mut(&drill.group, DrillKey(()))
     {
         *state.failed_drill =
@@ -439,7 +436,7 @@ fn take_next(ledger: &mut Ledger, entry: &mut Entry, drill: &Drill, next: NextDr
             Ok(()) => ledger.drills.advance(id, Event::Return),
             Err(reason) => record_failed_return(ledger, entry, drill, reason.reason(), later),
         },
-        NextDrillStep::Missed(_) if ledger.ruleset() >= ARBITER_SINCE => {
+        NextDrillStep::Missed(_) if ledger.has(Ruleset::V14) => {
             ledger.drills.advance(id, Event::Miss);
             ledger.drills.change(id, |drill| drill.missed += 1);
         }

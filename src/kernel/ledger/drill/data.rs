@@ -10,7 +10,7 @@ use biplane_model::{
 
 use super::next::{NextDrillStep, next_of_return};
 use crate::drill::{Drill, DrillData, DrillKind, TestRow, limits};
-use crate::ledger::{ARBITER_SINCE, Ledger};
+use crate::ledger::{Ledger, Ruleset};
 
 /// A change to the record of a drill's test rows.
 #[derive(Debug)]
@@ -126,7 +126,7 @@ pub(super) fn next_of_due(
     due: LedgerTime,
     home_down: bool,
 ) -> Option<NextDrillStep> {
-    if ledger.ruleset() >= ARBITER_SINCE {
+    if ledger.has(Ruleset::V14) {
         return after_row(ledger, drill, arrived_at(drill), next_of_return(ledger, drill));
     }
     let against =

@@ -12,8 +12,7 @@ use crate::drill::{Drill, DrillKind, State};
 use crate::ledger::arbiter::Intent;
 use crate::ledger::arbiter::way_back::Return;
 use crate::ledger::limits::RETURN_WITHIN;
-use crate::ledger::since::ATTEMPTS_SINCE;
-use crate::ledger::{ARBITER_SINCE, Evidence, GroupState, Ledger};
+use crate::ledger::{Evidence, GroupState, Ledger, Ruleset};
 use crate::policy::{Decision, PlaneSum};
 use crate::switchover::{self, Origin, Switchover};
 
@@ -139,7 +138,7 @@ fn next_of_rehearsed(ledger: &Ledger, drill: &Drill, state: &GroupState) -> Opti
     }
     // The target has users of a split, and the simulated outage would keep them from leaving it.
     let target = ledger.reported(group, &drill.to);
-    if target.fails() && ledger.is_split(group) && ledger.ruleset() >= ATTEMPTS_SINCE {
+    if target.fails() && ledger.is_split(group) && ledger.has(Ruleset::V13) {
         return end(reasons::drill_target_unhealthy(group, &drill.to, &target.reason()));
     }
     if let Some((ask, done)) = ledger.denied(group) {
@@ -207,7 +206,7 @@ fn next_of_away(ledger: &Ledger, drill: &Drill, frozen: bool) -> Option<NextDril
         let why = reasons::drill_home_down(&drill.home, &home.reason());
         return Some(NextDrillStep::End(Verdict::Interrupted, why));
     }
-    if frozen && ledger.ruleset() < ARBITER_SINCE {
+    if frozen && !ledger.has(Ruleset::V14) {
         return None;
     }
     if !frozen && to.fails() && home.good() && drill.cut_short.is_none() {

@@ -8,7 +8,7 @@ use super::command::DrillParams;
 use super::state::DrillKey;
 use crate::drill::{FaultRequest, RegularDrill};
 use crate::ledger::state::{Entry, Ledger};
-use crate::ledger::{Cluster, DRILLS_SINCE, EventKind, RefusalReason, Refused};
+use crate::ledger::{Cluster, EventKind, RefusalReason, Refused, Ruleset};
 
 /// The author that the record of a scheduled drill names.
 pub const SCHEDULE: &str = "schedule";
@@ -23,7 +23,7 @@ pub(crate) fn run_schedule(
     let settings = ledger.settings.group(group);
     let regular = settings.and_then(|settings| settings.drill.clone());
     let done = ledger.groups().get(group).and_then(|state| state.scheduled);
-    let known = ledger.ruleset() >= DRILLS_SINCE;
+    let known = ledger.has(Ruleset::V5);
     let Some(regular) = regular.filter(|_| known && done.is_none_or(|done| done < at)) else {
         let reason = RefusalReason::Unknown(reasons::drill_not_due(&group, &at));
         return entry.refuse(Refused::Command, reason);

@@ -6,7 +6,7 @@ use biplane_model::{DrillId, GroupName, WallTime};
 
 use super::fault::evidence_of;
 use crate::drill::{Drill, DrillKind, State};
-use crate::ledger::{Evidence, Ledger, MONTHS_SINCE, limits};
+use crate::ledger::{Evidence, Ledger, Ruleset, limits};
 use crate::switchover::Switchover;
 
 /// Returns whether this is an outage drill in its outbound phase, in which the quorum decides to
@@ -68,5 +68,5 @@ pub(crate) fn drill_leaves_healthy(ledger: &Ledger, group: &GroupName) -> Option
 
 /// Returns the drill that a switchover's events should name.
 pub(crate) fn of_drill(ledger: &Ledger, switchover: &Switchover) -> Option<DrillId> {
-    switchover.drill.filter(|_| ledger.ruleset() >= MONTHS_SINCE)
+    switchover.drill.filter(|_| ledger.has(Ruleset::V7))
 }

@@ -22,7 +22,7 @@ use crate::ledger::freeze::exclusion::place_drain;
 use crate::ledger::state::{Entry, Ledger};
 use crate::ledger::switchover::admit::fail_on_first;
 use crate::ledger::switchover::apply::begin_switchover;
-use crate::ledger::{Applied, EventKind, Outcome, RefusalReason, STANDBY_SINCE, limits};
+use crate::ledger::{Applied, EventKind, Outcome, RefusalReason, Ruleset, limits};
 use crate::switchover::{State, Switchover};
 
 pub(crate) fn begin_evacuation(
@@ -54,7 +54,7 @@ pub(crate) fn start_evacuation(
             (it.moving, it.shifting, it.ended) = (BTreeMap::new(), BTreeMap::new(), Some(ended));
         });
     }
-    let watch_ms = watch_ms.filter(|_| ledger.ruleset() >= STANDBY_SINCE);
+    let watch_ms = watch_ms.filter(|_| ledger.has(Ruleset::V13));
     let reason = shortened(reason);
     let text = reasons::evacuation_started(&id, &plane, &by, &reason);
     ledger.emit(entry, EventKind::Evacuation, None, text);
@@ -100,7 +100,7 @@ pub(crate) fn abort_evacuation(
     entry: &mut Entry,
     AbortEvacuationCommand { by, back, reason, .. }: AbortEvacuationCommand,
 ) -> Outcome {
-    let back = back && ledger.ruleset() >= STANDBY_SINCE;
+    let back = back && ledger.has(Ruleset::V13);
     let can_return = |it: &Evacuation| back && it.departed().next().is_some();
     let last = ledger.last_evacuation().filter(|it| it.ended.is_none() || can_return(it));
     let Some(last) = last.cloned() else { return Outcome::Refused(RefusalReason::NoEvacuation) };

@@ -23,7 +23,7 @@ use crate::ledger::split::comeback::return_now;
 use crate::ledger::state::{Entry, Ledger};
 use crate::ledger::switchover::apply::{advance_switchover, begin_switchover};
 use crate::ledger::switchover::step::{Transition, abort_event};
-use crate::ledger::{ARBITER_SINCE, Applied, EventKind, limits};
+use crate::ledger::{Applied, EventKind, Ruleset, limits};
 use crate::shift;
 use crate::switchover::{Origin, State, Switchover};
 
@@ -54,7 +54,7 @@ impl Ledger {
     /// Returns how long a group waits for its way back. Below ruleset 14, only a group that is tied to a
     /// database or to a waking waits long.
     fn patience(&self, evacuation: &Evacuation, group: &GroupName) -> Duration {
-        if self.ruleset() >= ARBITER_SINCE {
+        if self.has(Ruleset::V14) {
             return limits::RETURN_WITHIN;
         }
         let is_slow = |it: &GroupName| self.database(it).is_some() || self.wake_hook(it).is_some();
@@ -250,7 +250,7 @@ fn next_step(
     if route.plane == evacuation.plane {
         return Some(Step::Arrived);
     }
-    let has_arbiter = ledger.ruleset() >= ARBITER_SINCE;
+    let has_arbiter = ledger.has(Ruleset::V14);
     if has_arbiter && ledger.is_split(group) {
         return Some(Step::Arrived);
     }

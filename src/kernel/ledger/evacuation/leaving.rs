@@ -10,7 +10,7 @@ use biplane_model::{
 use crate::ledger::arbiter::{Intent, admit};
 use crate::ledger::conditions::rules::{gives_way, goes_before};
 use crate::ledger::facts::is_out;
-use crate::ledger::{DRILLS_SINCE, Evidence, Ledger, MONTHS_SINCE, Move, RefusalReason};
+use crate::ledger::{Evidence, Ledger, Move, RefusalReason, Ruleset};
 use crate::policy::Hold;
 use crate::shift;
 use crate::switchover::{Origin, Switchover};
@@ -42,8 +42,8 @@ impl Ledger {
     /// Returns all obstacles to evacuating `plane`.
     pub fn against_evacuation(&self, plane: &PlaneName) -> Vec<RefusalReason> {
         let mut against = Vec::from_iter(self.against_evacuating_home(plane));
-        if self.ruleset() < DRILLS_SINCE {
-            against.push(RefusalReason::NeedsRuleset(DRILLS_SINCE));
+        if !self.has(Ruleset::V5) {
+            against.push(RefusalReason::NeedsRuleset(Ruleset::V5.number()));
         }
         if self.config().is_none_or(|config| config.plane_index(plane).is_none()) {
             against.push(RefusalReason::NoSuchPlane(plane.clone()));
@@ -52,7 +52,7 @@ impl Ledger {
         against.extend(self.evacuating().filter(|_| !is_of_drill).map(RefusalReason::Evacuating));
         let other = self.settings.other_plane(plane);
         let excluded = other.and_then(|other| self.drained().get(other));
-        if let Some(why) = excluded.filter(|_| self.ruleset() >= MONTHS_SINCE) {
+        if let Some(why) = excluded.filter(|_| self.has(Ruleset::V7)) {
             against.push(RefusalReason::Held(vec![Hold::TargetDrained(why.clone())]));
         }
         against
@@ -193,7 +193,7 @@ fn why_it_stays(
 /// plane is excluded, the shift returns them step by step.
 pub(super) fn has_guests(ledger: &Ledger, group: &GroupName, plane: &PlaneName) -> bool {
     let shared = ledger.routes().get(group).is_some_and(|it| it.share > 0);
-    shared && !ledger.is_active(group, plane) && ledger.ruleset() >= MONTHS_SINCE
+    shared && !ledger.is_active(group, plane) && ledger.has(Ruleset::V7)
 }
 
 /// Returns whether a freeze keeps the shifted users where they are.

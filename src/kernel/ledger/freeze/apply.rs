@@ -12,13 +12,11 @@ use biplane_model::{
 use super::restriction::{CALENDAR, CoveredFreeze, FreezeKey, Restriction};
 use crate::ledger::author::OperatorChange;
 use crate::ledger::round::apply::close_rounds;
-use crate::ledger::since::SAFE_CHANGES_SINCE;
 use crate::ledger::state::{Entry, Ledger};
 use crate::ledger::switchover::apply::advance_switchover;
 use crate::ledger::switchover::step::Transition;
 use crate::ledger::{
-    ALARMS_SINCE, Applied, Cluster, EventKind, FreezeWindow, GroupState, KINDS_SINCE, MONTHS_SINCE,
-    Outcome, RefusalReason, Refused,
+    Applied, Cluster, EventKind, FreezeWindow, GroupState, Outcome, RefusalReason, Refused, Ruleset,
 };
 use crate::switchover::{Event, Switchover};
 
@@ -70,7 +68,7 @@ pub(crate) fn freeze_window(
 /// Replaces a group's freeze with that of a window, and keeps an operator's freeze under it.
 fn freeze_by_window(ledger: &mut Ledger, group: &GroupName, why: &Reason, placed: &Restriction) {
     let covers = ledger.groups().get(group).and_then(operators_freeze);
-    let covers = covers.filter(|_| ledger.ruleset() >= SAFE_CHANGES_SINCE).map(Box::new);
+    let covers = covers.filter(|_| ledger.has(Ruleset::V12)).map(Box::new);
     set_frozen(ledger, group, Some(why), Some(&Restriction { covers, ..placed.clone() }));
 }
 
@@ -85,7 +83,7 @@ fn operators_freeze(state: &GroupState) -> Option<CoveredFreeze> {
 
 /// Keeps an operator's new freeze under the group's freeze window, unless a longer one is there.
 fn keep_under_window(ledger: &mut Ledger, group: &GroupName, new: CoveredFreeze) {
-    if ledger.ruleset() < SAFE_CHANGES_SINCE {
+    if !ledger.has(Ruleset::V12) {
         return;
     }
     let state = ledger.groups.freeze_mut(group, FreezeKey(()));
@@ -132,7 +130,7 @@ pub(crate) fn configure_freezes(ledger: &mut Ledger, old: Option<&Cluster>, new:
         if !known(name) {
             let before = WallTime(ledger.wall.0.saturating_sub(whole_ms(window.lasts)));
             ledger.freezes.freeze_windows.insert(name.clone(), before);
-        } else if let Some(old) = old.filter(|_| ledger.ruleset() >= MONTHS_SINCE) {
+        } else if let Some(old) = old.filter(|_| ledger.has(Ruleset::V7)) {
             freeze_newcomers(ledger, old, new, name, window);
         }
     }
@@ -178,13 +176,13 @@ pub(crate) fn freeze(
     let OperatorChange { on, reason, for_ms } = change;
     let reason = ledger.bounded(reason);
     emit_freeze_events(ledger, entry, &named, on, &by, &reason);
-    let known = ledger.ruleset() >= ALARMS_SINCE;
+    let known = ledger.has(Ruleset::V3);
     let placed = (on && known).then(|| placed_now(ledger, &by, for_ms));
     let touched: BTreeSet<GroupName> =
         if named.is_empty() { ledger.groups().keys().cloned().collect() } else { named };
     let reason = on.then_some(reason);
     // The longer of two freezes wins. To end it sooner, an operator must thaw the group.
-    let longest = on && ledger.ruleset() >= KINDS_SINCE;
+    let longest = on && ledger.has(Ruleset::V6);
     for name in &touched {
         if let Some(state) = ledger.groups().get(name)
             && !(longest && placed.as_ref().is_some_and(|placed| !ends_before(state, placed)))
@@ -290,7 +288,7 @@ pub(super) fn forget_votes_about(
     entry: &mut Entry,
     thawed: &BTreeSet<GroupName>,
 ) {
-    if ledger.ruleset() < ALARMS_SINCE {
+    if !ledger.has(Ruleset::V3) {
         return;
     }
     let asked: BTreeSet<_> = thawed

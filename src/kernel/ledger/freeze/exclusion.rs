@@ -6,7 +6,7 @@ use super::apply::placed_now;
 use super::restriction::Restriction;
 use crate::ledger::author::OperatorChange;
 use crate::ledger::state::{Entry, Ledger};
-use crate::ledger::{ALARMS_SINCE, Applied, EventKind, Outcome, RefusalReason, USERS_SINCE};
+use crate::ledger::{Applied, EventKind, Outcome, RefusalReason, Ruleset};
 
 pub(crate) fn drain(
     ledger: &mut Ledger,
@@ -42,7 +42,7 @@ pub(crate) fn place_drain(
     crate::ledger::evacuation::back::disown_exclusion(ledger, plane);
     ledger.freezes.drains.remove(plane);
     if on {
-        if ledger.ruleset() >= ALARMS_SINCE {
+        if ledger.has(Ruleset::V3) {
             let placed = placed_now(ledger, by, for_ms);
             ledger.freezes.drains.insert(plane.clone(), placed);
         }
@@ -74,7 +74,7 @@ pub(crate) fn expire_drains(ledger: &mut Ledger, entry: &mut Entry) {
 
 /// Tells the leader and the gateways that the excluded planes have changed.
 fn publish(ledger: &mut Ledger, entry: &mut Entry) {
-    if ledger.ruleset() >= USERS_SINCE {
+    if ledger.has(Ruleset::V12) {
         ledger.routing.revise(entry.index);
     }
     entry.applied.push(Applied::Guards);
@@ -83,6 +83,6 @@ fn publish(ledger: &mut Ledger, entry: &mut Entry) {
 impl Ledger {
     /// Returns the excluded planes for the route table.
     pub(crate) fn planes_excluded(&self) -> Vec<PlaneName> {
-        self.drained().keys().filter(|_| self.ruleset() >= USERS_SINCE).cloned().collect()
+        self.drained().keys().filter(|_| self.has(Ruleset::V12)).cloned().collect()
     }
 }

@@ -9,7 +9,7 @@ use super::fence::fence_group;
 use crate::ledger::arbiter::{Intent, admit};
 use crate::ledger::state::{Entry, Ledger};
 use crate::ledger::switchover::apply::begin_switchover;
-use crate::ledger::{ARBITER_SINCE, Cluster, KINDS_SINCE, Move, RefusalReason};
+use crate::ledger::{Cluster, Move, RefusalReason, Ruleset};
 use crate::switchover::{AcceptedLoss, Origin, State};
 
 /// Returns the refusal of a new configuration that is unsafe for the groups' leases or operations
@@ -18,7 +18,7 @@ pub(crate) fn leases_bar(ledger: &Ledger, old: &Cluster, new: &Cluster) -> Optio
     new.groups.iter().find_map(|(name, group)| {
         let was = old.groups.get(name);
         let other = was.is_some_and(|was| was.exclusive.is_some() != group.exclusive.is_some());
-        if other && ledger.ruleset() < KINDS_SINCE {
+        if other && !ledger.has(Ruleset::V6) {
             return Some(RefusalReason::Fixed(reasons::setting_group_kind(&name)));
         }
         if let Some(why) = operation_in_progress(ledger, name).filter(|_| other) {
@@ -38,9 +38,8 @@ pub(crate) fn operation_in_progress(ledger: &Ledger, group: &GroupName) -> Optio
     let live = live.map(|last| reasons::switchover_in_state(&last.id, &last.state));
     let drill = || ledger.drills().live.get(group).map(|id| reasons::in_progress(&id));
     let shift = || ledger.shifts().live.get(group).map(|id| reasons::in_progress(&id));
-    let site_drill = ledger
-        .site_drill()
-        .filter(|it| it.evacuation.is_some() && ledger.ruleset() >= ARBITER_SINCE);
+    let site_drill =
+        ledger.site_drill().filter(|it| it.evacuation.is_some() && ledger.has(Ruleset::V14));
     live.or_else(drill).or_else(shift).or_else(|| site_drill.map(|it| reasons::in_progress(&it.id)))
 }
 

@@ -23,9 +23,7 @@ use crate::ledger::lease::state::LeaseStore;
 use crate::ledger::state::{Entry, Ledger};
 use crate::ledger::switchover::planned_stop::note_processes;
 use crate::ledger::switchover::user_hold::release_if_started;
-use crate::ledger::{
-    Applied, Cluster, DRILLS_SINCE, EventKind, KINDS_SINCE, Outcome, RefusalReason, Refused,
-};
+use crate::ledger::{Applied, Cluster, EventKind, Outcome, RefusalReason, Refused, Ruleset};
 use crate::switchover::Switchover;
 
 type Refusals = BTreeMap<GroupName, RefusalReason>;
@@ -331,7 +329,7 @@ pub(crate) fn open_plane(
         Proof::Waited => reasons::leases_expired(),
         Proof::Accounted => reasons::holders_accounted_for(),
     };
-    let first_silent = silent.first().filter(|_| ledger.ruleset() >= DRILLS_SINCE);
+    let first_silent = silent.first().filter(|_| ledger.has(Ruleset::V5));
     let never = first_silent.map(|(name, host)| {
         let more = silent.len() - 1;
         reasons::stop_unconfirmed(&name, &host, &(more > 0).then_some(more))
@@ -387,7 +385,7 @@ pub(crate) fn configure_leases(
         let other = new.other_plane(&route.plane).filter(|_| was_shared);
         let acts = other.unwrap_or(&route.plane).clone();
         let mut lease = GroupLease::new(acts, route.epoch, exclusive.terms);
-        if ruleset >= KINDS_SINCE {
+        if ruleset >= Ruleset::V6.number() {
             // The group may have had an earlier lease, with higher epochs than its route.
             let last = Epoch { generation, counter: if was_shared { index } else { 1 } };
             lease = lease.beginning(index, last);

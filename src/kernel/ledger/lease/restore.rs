@@ -9,14 +9,14 @@ use crate::lease::RestoredFence;
 use crate::ledger::arbiter::{Intent, admit};
 use crate::ledger::state::{Entry, Ledger};
 use crate::ledger::switchover::apply::begin_switchover;
-use crate::ledger::{Move, RESTORE_SINCE};
+use crate::ledger::{Move, Ruleset};
 use crate::switchover::{AcceptedLoss, Origin};
 
 /// Fences every lease after a restore. An older ruleset cannot wait for two operators to certify
 /// that the old controllers are off, so no switchover starts under it, and the group stays fenced
 /// until an operator starts one.
 pub(crate) fn close_leases(ledger: &mut Ledger, entry: &mut Entry, by: &str) {
-    let restored = (ledger.ruleset() >= RESTORE_SINCE).then_some(RestoredFence::Uncertified);
+    let restored = (ledger.has(Ruleset::V9)).then_some(RestoredFence::Uncertified);
     let groups: Vec<GroupName> = ledger.tenures().keys().cloned().collect();
     for group in groups {
         let route = ledger.routes().get(&group).cloned();

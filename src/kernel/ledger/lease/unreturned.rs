@@ -11,7 +11,7 @@ use biplane_model::{Epoch, GroupName, HolderName, HostName, PlaneName, Reason, r
 
 use super::proof::{FenceProof, Unreturned};
 use crate::lease::{GroupLease, Holder, Proof, RegisteredHolder, Registration, RegistrationState};
-use crate::ledger::{DRILLS_SINCE, Ledger, limits};
+use crate::ledger::{Ledger, Ruleset, limits};
 
 /// Returns the agents whose service may still be running, if the fence is completed only by
 /// waiting.
@@ -64,7 +64,7 @@ pub fn missing_stop_reports(
     group: &GroupName,
     proof: Option<FenceProof>,
 ) -> Vec<Reason> {
-    let lease = ledger.last_tenure(group).filter(|_| ledger.ruleset() >= DRILLS_SINCE);
+    let lease = ledger.last_tenure(group).filter(|_| ledger.has(Ruleset::V5));
     let left = lease.zip(proof).map(|(lease, proof)| unconfirmed_agents(lease, proof.proof));
     let words = |(name, host)| ledger.form().of(reasons::skipped_stop_report(&name, &host));
     left.unwrap_or_default().into_iter().take(limits::UNSAID_NAMED).map(words).collect()
@@ -76,7 +76,7 @@ pub(crate) fn note_silent(
     plane: &PlaneName,
     who: Vec<(HolderName, HostName)>,
 ) {
-    if ledger.ruleset() < DRILLS_SINCE || who.is_empty() {
+    if !ledger.has(Ruleset::V5) || who.is_empty() {
         return;
     }
     let all = Arc::make_mut(&mut ledger.leases.unreturned);
@@ -99,7 +99,7 @@ mod tests {
 
     #[test]
     fn silent_agents_are_remembered_up_to_a_limit() {
-        let mut ledger = Ledger { ruleset: DRILLS_SINCE, ..Ledger::default() };
+        let mut ledger = Ledger { ruleset: Ruleset::V5.number(), ..Ledger::default() };
         let (shop, east) = (GroupName::new("shop").unwrap(), PlaneName::new("east").unwrap());
         let who = |n: usize| {
             let name = HolderName::new(&format!("a{n}")).expect("a good name");

@@ -10,7 +10,7 @@ use super::rewind::count_in;
 use super::state::{Outage, OutageResult};
 use super::times::{after_fault, month_of};
 use crate::ledger::groups::GroupStore;
-use crate::ledger::{Evidence, INSIGHT_SINCE, Ledger};
+use crate::ledger::{Evidence, Ledger, Ruleset};
 
 impl Ledger {
     /// Returns the statistics of each month, with ongoing outages counted up to `now`.
@@ -39,7 +39,7 @@ impl Ledger {
 /// Starts counting downtime for an outage of the group's active plane.
 pub(super) fn begin_downtime(ledger: &mut Ledger, group: &GroupName, detected: Stamp) {
     let planes = ledger.failover_planes(group, Evidence::Reports);
-    let planes = planes.filter(|_| ledger.ruleset() >= INSIGHT_SINCE);
+    let planes = planes.filter(|_| ledger.has(Ruleset::V11));
     let Some(plane) = planes.map(|[failed, _]| failed.clone()) else { return };
     change(&mut ledger.groups, group, |downtime| {
         downtime.with_failover = Some(detected);

@@ -11,7 +11,7 @@ use super::state::{Fault, SharedFault};
 use crate::health::Verdict;
 use crate::ledger::outage::month::OutageStore;
 use crate::ledger::state::{Entry, Ledger};
-use crate::ledger::{Applied, Command, EVIDENCE_SINCE, Evidence, limits};
+use crate::ledger::{Applied, Command, Evidence, limits};
 use crate::switchover::FailedCheck;
 
 fn fault_of<'a>(
@@ -28,7 +28,7 @@ const fn is_unhealthy(state: HealthState) -> bool {
 }
 
 /// Filters the commands that the leader is about to log. Drops the faults that the ledger already
-/// has, and all faults if the ruleset does not support them.
+/// has.
 pub fn keep_new_faults(ledger: &Ledger, commands: &mut Vec<Command>) {
     commands.retain_mut(|command| {
         let Command::Faults { observer, faults } = command else { return true };
@@ -38,7 +38,7 @@ pub fn keep_new_faults(ledger: &Ledger, commands: &mut Vec<Command>) {
             });
             !services.is_empty()
         });
-        ledger.ruleset() >= EVIDENCE_SINCE && !faults.is_empty()
+        !faults.is_empty()
     });
 }
 

@@ -12,7 +12,7 @@ use super::month::OutageKey;
 use super::records::{close_record, open_record};
 use super::state::{Outage, OutageEnd};
 use super::times::{after_fault, month_of};
-use crate::ledger::{DATABASES_SINCE, Ledger, MONTHS_SINCE, is_take_back, limits};
+use crate::ledger::{Ledger, Ruleset, is_take_back, limits};
 use crate::switchover::Switchover;
 
 /// Starts an outage because the group's active plane has failed, whether or not the group can move.
@@ -24,7 +24,7 @@ pub(crate) fn begin_outage(
     located: Stamp,
 ) {
     let open = ledger.groups().get(group).is_none_or(|state| state.outage.is_some());
-    if open || ledger.ruleset() < MONTHS_SINCE {
+    if open || !ledger.has(Ruleset::V7) {
         return;
     }
     if let Some(state) = ledger.groups.outage_mut(group, OutageKey(())) {
@@ -107,7 +107,7 @@ pub(crate) fn detection_times(
             out.filter(|out| out.at < asked.at).unwrap_or(asked)
         }
     };
-    if ledger.ruleset() < MONTHS_SINCE || switchover.drill.is_some() {
+    if !ledger.has(Ruleset::V7) || switchover.drill.is_some() {
         return Some((found, None));
     }
     let ill = state.and_then(|state| state.ill_since);
@@ -127,7 +127,7 @@ pub(super) fn first_seen(
     // Two observers can report the same fault this far apart.
     let apart = Duration::from_millis(ledger.seen_within_ms(group).unwrap_or_default());
     // Any earlier, the other observers' checks still passed.
-    let exact = ledger.ruleset() >= DATABASES_SINCE;
+    let exact = ledger.has(Ruleset::V12);
     let long = if exact { apart } else { limits::SEEN_BEFORE.max(apart) };
     let near = |ill: &Stamp| ill.at < found.at && found.at.since(ill.at) <= long;
     ill.filter(near).unwrap_or(found)

@@ -7,9 +7,8 @@ use biplane_model::{GroupName, MemberId, OutageId, Reasons, Stamp};
 
 use super::faults::store_faults;
 use super::state::{Outage, OutageEnd, OutageResult, Outages, SharedFault};
-use crate::ledger::since::ONE_DECISION_SINCE;
 use crate::ledger::state::Entry;
-use crate::ledger::{EVIDENCE_SINCE, Evidence, GroupState, Ledger, limits};
+use crate::ledger::{Evidence, GroupState, Ledger, Ruleset, limits};
 use crate::switchover::{Delay, FailedCheck, Switchover};
 
 impl Outage {
@@ -116,7 +115,7 @@ fn change(ledger: &mut Ledger, group: &GroupName, how: impl FnOnce(&Ledger, &mut
 
 pub(super) fn open_record(ledger: &mut Ledger, group: &GroupName, detected: Stamp, located: Stamp) {
     let planes = ledger.failover_planes(group, Evidence::Reports);
-    let planes = planes.filter(|_| ledger.ruleset() >= EVIDENCE_SINCE);
+    let planes = planes.filter(|_| ledger.has(Ruleset::V12));
     let Some(plane) = planes.map(|[failed, _]| failed.clone()) else { return };
     let last = ledger.outages.records.kept.keys().next_back().filter(|id| id.index == ledger.index);
     let id = OutageId { index: ledger.index, nth: last.map_or(0, |id| id.nth + 1) };
@@ -149,7 +148,7 @@ pub(crate) fn note_faults(
     faults: Vec<SharedFault>,
 ) {
     let groups = store_faults(ledger, observer, faults);
-    if ledger.ruleset() >= ONE_DECISION_SINCE {
+    if ledger.has(Ruleset::V13) {
         entry.with_new_faults.extend(groups);
     } else {
         groups.iter().for_each(|group| add_failed_checks(ledger, group));

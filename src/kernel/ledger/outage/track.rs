@@ -9,16 +9,15 @@ use super::downtime::look_at_failed_plane;
 use super::month::OutageKey;
 use super::months::{begin_outage, end_outage, first_seen};
 use super::records::{add_failed_checks, close_removed};
-use crate::ledger::since::ONE_DECISION_SINCE;
 use crate::ledger::state::{Entry, Ledger};
 use crate::ledger::switchover::delay::begin_delays;
 use crate::ledger::switchover::failback::update_failback_wait;
-use crate::ledger::{Applied, Evidence, INSIGHT_SINCE, KINDS_SINCE, MONTHS_SINCE, SERVED_SINCE};
+use crate::ledger::{Applied, Evidence, Ruleset};
 use crate::switchover::State;
 
 /// Re-evaluates the groups whose reports, route or switchover this entry changed.
 pub(crate) fn look_at_planes(ledger: &mut Ledger, entry: &Entry) {
-    if ledger.ruleset() < KINDS_SINCE {
+    if !ledger.has(Ruleset::V6) {
         return;
     }
     let mut groups = BTreeSet::new();
@@ -38,7 +37,7 @@ pub(crate) fn look_at_planes(ledger: &mut Ledger, entry: &Entry) {
             Applied::Switchover(id) => {
                 moved.extend(ledger.switchovers().get(id).map(|last| last.group.clone()));
             }
-            Applied::Shift(id) if ledger.ruleset() >= SERVED_SINCE => {
+            Applied::Shift(id) if ledger.has(Ruleset::V13) => {
                 groups.extend(ledger.shifts().kept.get(id).map(|shift| shift.group.clone()));
             }
             Applied::Lost(_) | Applied::Configured => all = true,
@@ -54,7 +53,7 @@ pub(crate) fn look_at_planes(ledger: &mut Ledger, entry: &Entry) {
     for group in groups.union(&moved) {
         look_at_source(ledger, group, entry.routed.contains(group));
         // The steps of a switchover change no errors, so only an outage that is new needs them.
-        if ledger.ruleset() < ONE_DECISION_SINCE
+        if !ledger.has(Ruleset::V13)
             || groups.contains(group)
             || ledger.open_outage(group).is_some_and(|it| it.id.index == entry.index)
         {
@@ -81,7 +80,7 @@ fn is_stuck(ledger: &Ledger, group: &GroupName) -> bool {
     let outage = ledger.groups().get(group).and_then(|state| state.outage);
     let (Some(outage), Some(last)) = (outage, ledger.last_switchover(group)) else { return false };
     let in_outage = last.steps.last().is_some_and(|step| step.at >= outage.at);
-    if ledger.ruleset() < INSIGHT_SINCE || last.state != State::Stuck || !in_outage {
+    if !ledger.has(Ruleset::V11) || last.state != State::Stuck || !in_outage {
         return false;
     }
     let healthy = |plane| ledger.sum(group, plane, Evidence::Reports).good();
@@ -117,7 +116,7 @@ fn look_at_source(ledger: &mut Ledger, group: &GroupName, moved: bool) {
         Some(since) if !sum.good() => Some(since),
         _ => now.then_some(ledger.stamp()),
     };
-    let ill = ledger.ruleset() >= MONTHS_SINCE && is_seen_ill(ledger, &settings.services, plane);
+    let ill = ledger.has(Ruleset::V7) && is_seen_ill(ledger, &settings.services, plane);
     let ill = since(state.ill_since, ill);
     let out = since(state.out_since, out);
     if (state.ill_since, state.out_since) != (ill, out)

@@ -33,8 +33,7 @@ use crate::ledger::state::{Entry, Ledger};
 use crate::ledger::switchover::restore::end_switchovers;
 use crate::ledger::{
     AbortEvacuationCommand, AlarmKind, AskState, AuditRecord, Cluster, Condition, EventKind,
-    GroupState, KeptConfig, MAJORITY_TIME_SINCE, Member, RESTORE_SINCE, RULESET, RequestKey,
-    limits,
+    GroupState, KeptConfig, Member, PREVIOUS_RULESET, RULESET, RequestKey, Ruleset, limits,
 };
 
 /// Amount by which a restore advances DNS serials for each generation.
@@ -58,7 +57,7 @@ pub struct Restore {
     pub text: String,
     /// Overrides of the active plane, by group. Other groups keep their plane from the backup.
     pub routes: BTreeMap<GroupName, PlaneName>,
-    /// Whether to keep the backup's ruleset even if it cannot record a restore. This is for a
+    /// Whether to keep the backup's ruleset even if this version only replays it. This is for a
     /// downgrade.
     pub keep_ruleset: bool,
     /// The current wall-clock time.
@@ -117,12 +116,7 @@ impl Restore {
         ledger.term += u64::from(steps);
         ledger.wall = ledger.wall.max(self.at);
         if !self.keep_ruleset {
-            ledger.ruleset = ledger.ruleset.max(RESTORE_SINCE);
-            // Either the backup or this host has a wrong time. If the clocks of the new controllers
-            // show that the backup is ahead, the leader needs this ruleset to set the time back.
-            if ledger.is_ahead_of(self.at) {
-                ledger.ruleset = ledger.ruleset.max(MAJORITY_TIME_SINCE);
-            }
+            ledger.ruleset = ledger.ruleset.max(PREVIOUS_RULESET);
         }
         let index = ledger.index;
         let term = ledger.term;
@@ -148,7 +142,7 @@ impl Restore {
         forget_controllers(&mut ledger, entry);
         freeze_all(&mut ledger, entry);
         close_leases(&mut ledger, entry, RESTORE);
-        if ledger.ruleset() >= RESTORE_SINCE {
+        if ledger.has(Ruleset::V9) {
             ledger.routing.note_restore(restored);
             let kind = AlarmKind::Restore;
             let subject = TOKENS_RESTORED.to_owned();

@@ -10,20 +10,19 @@ use biplane_model::{
 
 use super::reports::emit_observer_event;
 use super::state::{Question, RoundKey};
-use crate::ledger::since::{LONG_ROUNDS_SINCE, SHARED_ENTRY_SINCE, TIME_FOR_MANY_SINCE};
 use crate::ledger::state::{Entry, Ledger};
 use crate::ledger::switchover::delay::look_at_delays;
-use crate::ledger::{Applied, RefusalReason, Refused, limits};
+use crate::ledger::{Applied, RefusalReason, Refused, Ruleset, limits};
 
 impl Ledger {
     /// Returns how much longer than `question_window` confirmation rounds currently stay open.
     pub fn time_for_many(&self) -> Duration {
-        if self.ruleset() < TIME_FOR_MANY_SINCE {
+        if !self.has(Ruleset::V4) {
             return Duration::ZERO;
         }
         let asked: usize = self.open_questions().map(|(_, round)| round.groups.len()).sum();
         let many = u32::try_from(asked.saturating_sub(limits::ASKED_EASILY)).unwrap_or(u32::MAX);
-        if self.ruleset() < LONG_ROUNDS_SINCE {
+        if !self.has(Ruleset::V12) {
             return limits::ASKED_GROUP * many;
         }
         (limits::ROUND_TIME_PER_GROUP * many).min(limits::ROUND_EXTENSION_MAX)
@@ -44,7 +43,7 @@ pub(crate) fn open_round(
     }
     let id = QuestionId { term: entry.term, index: entry.index };
     let is_closed = ledger.questions().get(&id).is_some_and(|round| !round.open);
-    if is_closed && ledger.ruleset() >= SHARED_ENTRY_SINCE {
+    if is_closed && ledger.has(Ruleset::V13) {
         // Groups that joined this round would wait for ever for it to close. The leader asks again.
         return entry.refuse(Refused::Question, RefusalReason::QuestionClosed(id));
     }
@@ -84,7 +83,7 @@ pub(crate) fn open_round(
 
 /// Frees the groups that an earlier ruleset has put into a round that was closed already.
 pub(crate) fn leave_closed_rounds(ledger: &mut Ledger) {
-    if ledger.ruleset() < SHARED_ENTRY_SINCE {
+    if !ledger.has(Ruleset::V13) {
         return;
     }
     let open = ledger.votes.open();

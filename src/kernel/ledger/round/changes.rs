@@ -8,9 +8,8 @@ use biplane_model::{GroupName, PlaneName, ServiceName, WallTime, reasons, whole_
 use super::state::{RecordedVerdict, VoteStore};
 use crate::health::Verdict;
 use crate::ledger::settings::unproven::note_passed;
-use crate::ledger::since::{QUIET_CHANGES_SINCE, SERVERS_SINCE};
 use crate::ledger::state::{Entry, Ledger};
-use crate::ledger::{Applied, EventKind, Evidence, HEALTH_SINCE, limits};
+use crate::ledger::{Applied, EventKind, Evidence, Ruleset, limits};
 use crate::policy::PlaneSum;
 use crate::switchover::FailedCheck;
 
@@ -33,7 +32,7 @@ impl Ledger {
     /// Returns the planes on which enough critical services are down to meet the group's
     /// `out_when`. The revision of the route table rises whenever the result can change.
     pub(crate) fn planes_down(&self, group: &GroupName) -> Vec<PlaneName> {
-        let config = self.config().filter(|_| self.ruleset() >= SERVERS_SINCE);
+        let config = self.config().filter(|_| self.has(Ruleset::V12));
         let Some((config, group)) = config.zip(self.settings.group(group)) else {
             return Vec::new();
         };
@@ -66,11 +65,11 @@ impl VoteStore {
 /// Records the verdicts that this entry has changed, and emits their events. `ruleset` is the one
 /// that was in force before the entry.
 pub(crate) fn note_verdicts(ledger: &mut Ledger, entry: &mut Entry, ruleset: u32) {
-    if ledger.ruleset() < HEALTH_SINCE {
+    if !ledger.has(Ruleset::V10) {
         return;
     }
     let Some(config) = ledger.config().cloned() else { return };
-    let raised = ruleset < HEALTH_SINCE;
+    let raised = ruleset < Ruleset::V10.number();
     let affects_all =
         |it| matches!(it, &(Applied::Lost(_) | Applied::Configured | Applied::Members));
     let services: BTreeSet<&ServiceName> = if raised || entry.applied.iter().any(affects_all) {
@@ -87,18 +86,17 @@ pub(crate) fn note_verdicts(ledger: &mut Ledger, entry: &mut Entry, ruleset: u32
         reported.filter(|name| config.services.contains_key(*name)).collect()
     };
     let mut changes = Vec::new();
-    let mut down_changed = ruleset < SERVERS_SINCE;
+    let mut down_changed = ruleset < Ruleset::V12.number();
     for service in services {
         let before = ledger.recorded_down(service);
         record(ledger, service, raised, &mut changes);
         note_passed(ledger, service);
         down_changed |= before != ledger.recorded_down(service);
     }
-    if down_changed && ledger.ruleset() >= SERVERS_SINCE && !config.routes.is_empty() {
+    if down_changed && ledger.has(Ruleset::V12) && !config.routes.is_empty() {
         ledger.routing.revise(entry.index);
     }
-    if ledger.ruleset() >= QUIET_CHANGES_SINCE
-        && entry.applied.iter().any(|it| matches!(it, Applied::Configured))
+    if ledger.has(Ruleset::V13) && entry.applied.iter().any(|it| matches!(it, Applied::Configured))
     {
         drop_expected_gaps(ledger, &mut changes);
     }

@@ -9,7 +9,7 @@ use biplane_model::{
 
 use crate::health::Verdict;
 use crate::ledger::state::{Entry, Ledger};
-use crate::ledger::{Applied, EventKind, OPERATIONS_SINCE, RefusalReason, Refused};
+use crate::ledger::{Applied, EventKind, RefusalReason, Refused, Ruleset};
 
 /// Verdicts of some services on both planes.
 type Verdicts = Vec<(ServiceName, [Verdict; 2])>;
@@ -92,8 +92,7 @@ fn note_flaps(ledger: &mut Ledger, before: Verdicts) {
     let now = ledger.time;
     let excluded = |ledger: &Ledger, plane: usize| {
         let plane = ledger.config().map(|config| &config.planes[plane].name);
-        ledger.ruleset() >= OPERATIONS_SINCE
-            && plane.is_some_and(|plane| ledger.drained().contains_key(plane))
+        ledger.has(Ruleset::V12) && plane.is_some_and(|plane| ledger.drained().contains_key(plane))
     };
     let may_sleep = |ledger: &Ledger, service: &ServiceName, plane: usize| {
         let known = ledger.group_of(service).zip(ledger.config());

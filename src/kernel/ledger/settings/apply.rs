@@ -21,10 +21,7 @@ use crate::ledger::lease::fence::configure_leases;
 use crate::ledger::round::apply::close_rounds;
 use crate::ledger::split::comeback::forget_removed_splits;
 use crate::ledger::state::{Entry, Ledger};
-use crate::ledger::{
-    ALARMS_SINCE, Applied, ConfigCommand, EventKind, Outcome, RECONFIGURE_SINCE, RefusalReason,
-    Refused,
-};
+use crate::ledger::{Applied, ConfigCommand, EventKind, Outcome, RefusalReason, Refused, Ruleset};
 use crate::zone::{DomainName, ZoneName};
 
 pub(crate) fn reconfigure(
@@ -92,7 +89,7 @@ impl Ledger {
         {
             return Err(RefusalReason::Busy(name.clone(), id));
         }
-        match would_move(self, &change).filter(|_| self.ruleset() >= ALARMS_SINCE) {
+        match would_move(self, &change).filter(|_| self.has(Ruleset::V3)) {
             Some(reason) => Err(reason),
             None => change.check_anchors(self),
         }
@@ -117,7 +114,7 @@ impl Ledger {
 /// Stores the text of the configuration that the first leader logged. The text comes in a separate
 /// command, because `Configure` dates from the first ruleset and has no field for it.
 pub(crate) fn keep_text(ledger: &mut Ledger, entry: &mut Entry, version: u64, text: String) {
-    let known = ledger.ruleset() >= RECONFIGURE_SINCE;
+    let known = ledger.has(Ruleset::V2);
     if !known || version != ledger.config_version() || ledger.configs().contains_key(&version) {
         let reason = RefusalReason::OtherConfiguration(version);
         return entry.refuse(Refused::Configuration, reason);

@@ -12,8 +12,7 @@ use super::removed::last_plane;
 use super::succession::Succession;
 use super::unproven::{Unproven, newly_unproven};
 use crate::lease::Rejoin;
-use crate::ledger::since::SAFE_CHANGES_SINCE;
-use crate::ledger::{Evidence, Ledger, limits};
+use crate::ledger::{Evidence, Ledger, Ruleset, limits};
 use crate::policy::{Mode, PlaneSum};
 use crate::zone::ZoneSettings;
 
@@ -332,7 +331,7 @@ fn group_notes(ledger: &Ledger, change: &Succession<'_>) -> Vec<String> {
     let removed: BTreeSet<&GroupName> = change.removed().into_iter().collect();
     let mut notes = Vec::new();
     if !removed.is_empty() {
-        notes.push(if ledger.ruleset() >= SAFE_CHANGES_SINCE {
+        notes.push(if ledger.has(Ruleset::V12) {
             format!("a removed group that is added again resumes its plane, {STATE}")
         } else {
             format!(

@@ -8,7 +8,8 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use biplane_model::{
-    Address, Affinity, EngineKind, MaxLoss, OnSwitch, ProbeTarget, ProxyProtocol, StickyKey,
+    Address, Affinity, DnsProbe, EngineKind, ExecProbe, GrpcProbe, HttpProbe, MaxLoss, OnSwitch,
+    ProbeKind, ProbeTarget, PrometheusProbe, ProxyProtocol, RequestFields, StickyKey, TlsProbe,
 };
 
 use super::cluster::{
@@ -19,13 +20,8 @@ use super::comparison::{ComparisonSettings, Metric, MetricLabels, MetricSource};
 use crate::drill::{AbortRule, DrillKind, RegularDrill};
 use crate::health::{Check, Require, Service};
 use crate::lease::{Database, Enforcement, Exclusive, Rejoin, Terms};
+use crate::ledger::Ruleset;
 use crate::ledger::alarm::format::Format;
-use crate::ledger::since::{
-    ALARMS_SINCE, ARBITER_SINCE, CHATS_SINCE, DATABASES_SINCE, DRILLS_SINCE, EVIDENCE_SINCE,
-    INSIGHT_SINCE, KEEP_ALIVE_SINCE, KINDS_SINCE, LEASES_SINCE, MONTHS_SINCE, SAFE_CHANGES_SINCE,
-    SERVERS_SINCE, SITES_SINCE, SPLITS_SINCE, STANDBY_SINCE, TEAMS_SINCE, USERS_SINCE, WAKE_SINCE,
-    WATCHED_SINCE, WITNESS_SINCE,
-};
 use crate::policy::{
     ASK_EXPIRES, Budget, Demand, FlapLimit, Mode, OutWhen, Policy, Rule, WhenBothDown, WhenSlow,
 };
@@ -34,25 +30,25 @@ use crate::switchover::{HookProgram, Hooks, Replication, Wake};
 use crate::zone::{CutOff, Fixed, FixedData, FixedSet, NameServer, Soa, ZoneName, ZoneSettings};
 
 /// The ruleset of a setting that is as old as the table that holds it. Never right for a new one.
-const ORIGINAL: u32 = 1;
+const ORIGINAL: Ruleset = Ruleset::V1;
 
 /// The most receivers in a cluster file that versions below ruleset 13 can read.
 const OLDER_RECEIVERS: usize = 16;
 
 /// Returns `ruleset` if a setting is used.
-const fn since(ruleset: u32, is_used: bool) -> u32 {
+const fn since(ruleset: Ruleset, is_used: bool) -> Ruleset {
     if is_used { ruleset } else { ORIGINAL }
 }
 
 trait Setting {
     /// Returns the lowest ruleset under which controllers understand this value.
-    fn ruleset(&self) -> u32;
+    fn ruleset(&self) -> Ruleset;
 }
 
 impl Cluster {
     /// Returns the lowest ruleset under which controllers can read these settings from the log.
     pub fn needs_ruleset(&self) -> u32 {
-        self.ruleset()
+        self.ruleset().number()
     }
 }
 
@@ -62,7 +58,7 @@ macro_rules! fields {
     ($($type:ident { $($field:ident: $ruleset:expr,)* })*) => {$(
         impl Setting for $type {
             #[allow(unused_variables, reason = "the pattern exists to miss no field")]
-            fn ruleset(&self) -> u32 {
+            fn ruleset(&self) -> Ruleset {
                 let Self { $($field),* } = self; // A new field needs its line below, never `..`.
                 ORIGINAL$(.max($ruleset))*
             }
@@ -74,7 +70,7 @@ macro_rules! fields {
 macro_rules! variants {
     ($($type:ident { $($($variant:ident)|+ => $ruleset:expr,)* })*) => {$(
         impl Setting for $type {
-            fn ruleset(&self) -> u32 {
+            fn ruleset(&self) -> Ruleset {
                 match self { $($(Self::$variant { .. })|+ => $ruleset,)* }
             }
         }
@@ -92,20 +88,20 @@ fields! {
         zones: zones.ruleset(),
         routes: routes.ruleset(),
         references: ORIGINAL,
-        notify: notify.ruleset().max(since(TEAMS_SINCE, notify.len() > OLDER_RECEIVERS)),
+        notify: notify.ruleset().max(since(Ruleset::V13, notify.len() > OLDER_RECEIVERS)),
         devices: devices.ruleset(),
         freezes: freezes.ruleset(),
         rules: rules.ruleset(),
-        site_drills: since(STANDBY_SINCE, !site_drills.is_empty()),
-        goals: goals.ruleset().max(since(KINDS_SINCE, *goals != Goals::default())),
-        comparison: comparison.ruleset().max(since(INSIGHT_SINCE, !comparison.is_default())),
+        site_drills: since(Ruleset::V13, !site_drills.is_empty()),
+        goals: goals.ruleset().max(since(Ruleset::V6, *goals != Goals::default())),
+        comparison: comparison.ruleset().max(since(Ruleset::V11, !comparison.is_default())),
         timing: timing.ruleset(),
     }
     Plane {
         name: ORIGINAL,
         site: ORIGINAL,
-        networks: since(STANDBY_SINCE, !networks.is_empty()),
-        may_cross: since(STANDBY_SINCE, !may_cross.is_empty()),
+        networks: since(Ruleset::V13, !networks.is_empty()),
+        may_cross: since(Ruleset::V13, !may_cross.is_empty()),
     }
     Member {
         id: ORIGINAL,
@@ -117,7 +113,7 @@ fields! {
         dns_address: dns_address.ruleset(),
     }
     Observer {
-        id: WITNESS_SINCE,
+        id: Ruleset::V3,
         name: ORIGINAL,
         site: ORIGINAL,
     }
@@ -136,14 +132,14 @@ fields! {
         detect: ORIGINAL,
         locate: ORIGINAL,
         recover: ORIGINAL,
-        drill: since(MONTHS_SINCE, drill.is_some()),
+        drill: since(Ruleset::V7, drill.is_some()),
     }
 
     Service {
         critical: ORIGINAL,
         checks: checks.ruleset(),
         require: require.ruleset(),
-        calls: since(INSIGHT_SINCE, !calls.is_empty()),
+        calls: since(Ruleset::V11, !calls.is_empty()),
     }
     Check {
         targets: targets.ruleset(),
@@ -152,36 +148,87 @@ fields! {
         fall: ORIGINAL,
         rise: ORIGINAL,
         slow: ORIGINAL,
-        keep_alive: since(KEEP_ALIVE_SINCE, *keep_alive),
+        keep_alive: since(Ruleset::V13, *keep_alive),
     }
     ProbeTarget {
         endpoint: ORIGINAL,
-        kind: kind.needs_ruleset(),
+        kind: kind.ruleset(),
         timeout: ORIGINAL,
     }
 
+    HttpProbe {
+        path: ORIGINAL,
+        host: ORIGINAL,
+        tls: ORIGINAL,
+        tls_verify: ORIGINAL,
+        status: ORIGINAL,
+        body_contains: ORIGINAL,
+        header: ORIGINAL,
+        also: since(Ruleset::V8, !also.is_empty()),
+        http2: since(Ruleset::V8, http2.is_some()),
+        ca: since(Ruleset::V8, !ca.is_empty()),
+        fields: fields.ruleset(),
+    }
+    TlsProbe {
+        host: Ruleset::V3,
+        tls_verify: ORIGINAL,
+        days: ORIGINAL,
+        ca: since(Ruleset::V8, !ca.is_empty()),
+    }
+    GrpcProbe {
+        service: Ruleset::V3,
+        host: ORIGINAL,
+        tls: ORIGINAL,
+        tls_verify: ORIGINAL,
+        ca: since(Ruleset::V8, !ca.is_empty()),
+        fields: fields.ruleset(),
+    }
+    PrometheusProbe {
+        query: Ruleset::V3,
+        above: ORIGINAL,
+        below: ORIGINAL,
+        path: ORIGINAL,
+        host: ORIGINAL,
+        tls: ORIGINAL,
+        tls_verify: ORIGINAL,
+        ca: since(Ruleset::V8, !ca.is_empty()),
+        fields: fields.ruleset(),
+    }
+    DnsProbe {
+        name: Ruleset::V3,
+        record: ORIGINAL,
+        contains: ORIGINAL,
+    }
+    ExecProbe {
+        program: Ruleset::V3,
+        args: ORIGINAL,
+    }
+    RequestFields {
+        headers: Ruleset::V8,
+        basic_auth: ORIGINAL,
+    }
     Group {
         services: ORIGINAL,
         out_when: out_when.ruleset(),
         home: ORIGINAL,
         policy: policy.ruleset(),
         on_switch: on_switch.ruleset(),
-        split: since(SPLITS_SINCE, !split.is_empty()),
+        split: since(Ruleset::V12, !split.is_empty()),
         affinity: affinity.ruleset(),
         exclusive: exclusive.ruleset(),
         hooks: hooks.ruleset(),
         drill: drill.ruleset(),
         abort: abort.ruleset(),
-        shared: since(KINDS_SINCE, !shared.is_empty()),
-        two_persons: since(KINDS_SINCE, *two_persons),
-        renamed_from: since(SAFE_CHANGES_SINCE, renamed_from.is_some()),
+        shared: since(Ruleset::V6, !shared.is_empty()),
+        two_persons: since(Ruleset::V6, *two_persons),
+        renamed_from: since(Ruleset::V12, renamed_from.is_some()),
         database: database.ruleset(),
-        follows: since(DATABASES_SINCE, follows.is_some()),
-        team: since(TEAMS_SINCE, team.is_some()),
-        needs: since(ARBITER_SINCE, !needs.is_empty()),
-        gateways: since(ARBITER_SINCE, !gateways.is_empty()),
-        public_name: since(ARBITER_SINCE, public_name.is_some()),
-        no_fallback: since(ARBITER_SINCE, *no_fallback),
+        follows: since(Ruleset::V12, follows.is_some()),
+        team: since(Ruleset::V13, team.is_some()),
+        needs: since(Ruleset::V14, !needs.is_empty()),
+        gateways: since(Ruleset::V14, !gateways.is_empty()),
+        public_name: since(Ruleset::V14, public_name.is_some()),
+        no_fallback: since(Ruleset::V14, *no_fallback),
     }
     Policy {
         mode: mode.ruleset(),
@@ -190,10 +237,10 @@ fields! {
         flap_limit: flap_limit.ruleset(),
         when_both_down: when_both_down.ruleset(),
         degraded_is_out: ORIGINAL,
-        ask_expires: since(ALARMS_SINCE, *ask_expires != ASK_EXPIRES),
-        license: since(DRILLS_SINCE, license.is_some()),
-        failback: since(KINDS_SINCE, failback.is_some()),
-        max_errors: since(USERS_SINCE, max_errors.is_some()),
+        ask_expires: since(Ruleset::V3, *ask_expires != ASK_EXPIRES),
+        license: since(Ruleset::V5, license.is_some()),
+        failback: since(Ruleset::V6, failback.is_some()),
+        max_errors: since(Ruleset::V12, max_errors.is_some()),
         when_slow: when_slow.ruleset(),
     }
     Budget {
@@ -206,7 +253,7 @@ fields! {
     }
     Affinity {
         sticky: sticky.ruleset(),
-        pins: since(SPLITS_SINCE, !pins.is_empty()),
+        pins: since(Ruleset::V12, !pins.is_empty()),
     }
     Exclusive {
         terms: terms.ruleset(),
@@ -215,7 +262,7 @@ fields! {
         timeout: ORIGINAL,
     }
     Terms {
-        lease: LEASES_SINCE,
+        lease: Ruleset::V4,
         stop: ORIGINAL,
         margin: ORIGINAL,
         renew: ORIGINAL,
@@ -227,11 +274,11 @@ fields! {
         after: after.ruleset(),
         replication: replication.ruleset(),
         wake: wake.ruleset(),
-        undo: since(ARBITER_SINCE, undo.is_some()),
-        journey: since(ARBITER_SINCE, journey.is_some()),
+        undo: since(Ruleset::V14, undo.is_some()),
+        journey: since(Ruleset::V14, journey.is_some()),
     }
     HookProgram {
-        program: LEASES_SINCE,
+        program: Ruleset::V4,
         timeout: ORIGINAL,
     }
     Replication {
@@ -241,25 +288,25 @@ fields! {
         every: ORIGINAL,
     }
     Wake {
-        program: program.ruleset().max(WAKE_SINCE),
+        program: program.ruleset().max(Ruleset::V12),
         within: ORIGINAL,
     }
     RegularDrill {
-        when: when.ruleset().max(DRILLS_SINCE),
+        when: when.ruleset().max(Ruleset::V5),
         kind: kind.ruleset(),
         stay: ORIGINAL,
         goal: ORIGINAL,
         late: ORIGINAL,
-        overrides: since(MONTHS_SINCE, !overrides.is_empty()),
+        overrides: since(Ruleset::V7, !overrides.is_empty()),
     }
     AbortRule {
         within: ORIGINAL,
         losses: ORIGINAL,
-        failed: since(MONTHS_SINCE, failed.is_some()),
+        failed: since(Ruleset::V7, failed.is_some()),
         check: check.ruleset(),
     }
     Database {
-        name: DATABASES_SINCE,
+        name: Ruleset::V12,
         engine: engine.ruleset(),
         endpoints: ORIGINAL,
         agents: ORIGINAL,
@@ -267,7 +314,7 @@ fields! {
         rejoin: rejoin.ruleset(),
         within: ORIGINAL,
         peer: ORIGINAL,
-        others: since(ARBITER_SINCE, !others.is_empty()),
+        others: since(Ruleset::V14, !others.is_empty()),
     }
 
     ZoneSettings {
@@ -275,8 +322,8 @@ fields! {
         ttl: ORIGINAL,
         soa: soa.ruleset(),
         name_servers: name_servers.ruleset(),
-        names: names.ruleset().max(since(WATCHED_SINCE, names.iter().any(ZoneName::is_wildcard))),
-        fixed: fixed.ruleset().max(since(WATCHED_SINCE, !fixed.is_usual())),
+        names: names.ruleset().max(since(Ruleset::V8, names.iter().any(ZoneName::is_wildcard))),
+        fixed: fixed.ruleset().max(since(Ruleset::V8, !fixed.is_usual())),
         cut_off: cut_off.ruleset(),
     }
     Soa {
@@ -295,8 +342,8 @@ fields! {
         name: ORIGINAL,
         group: ORIGINAL,
         addresses: ORIGINAL,
-        aliases: since(WATCHED_SINCE, !aliases.is_empty()),
-        all_gateways: since(ARBITER_SINCE, *all_gateways),
+        aliases: since(Ruleset::V8, !aliases.is_empty()),
+        all_gateways: since(Ruleset::V14, *all_gateways),
     }
     Fixed {
         ttl: ORIGINAL,
@@ -310,13 +357,13 @@ fields! {
     GatewayRoute {
         group: ORIGINAL,
         upstream: ORIGINAL,
-        more_servers: since(SERVERS_SINCE, !more_servers.is_empty()),
+        more_servers: since(Ruleset::V12, !more_servers.is_empty()),
         front_door: ORIGINAL,
         proxy_protocol: proxy_protocol.ruleset(),
         door_check: door_check.ruleset(),
     }
     PublicEndpointCheck {
-        kind: kind.needs_ruleset().max(WATCHED_SINCE),
+        kind: kind.ruleset().max(Ruleset::V8),
         timeout: ORIGINAL,
     }
     Notify {
@@ -324,18 +371,18 @@ fields! {
         format: format.ruleset(),
         timeout: ORIGINAL,
         alive: ORIGINAL,
-        console: since(EVIDENCE_SINCE, console.is_some()),
-        site: since(SITES_SINCE, site.is_some()),
-        audience: since(TEAMS_SINCE, !audience.is_default()),
+        console: since(Ruleset::V12, console.is_some()),
+        site: since(Ruleset::V13, site.is_some()),
+        audience: since(Ruleset::V13, !audience.is_default()),
     }
     Device {
-        hosts: LEASES_SINCE,
+        hosts: Ruleset::V4,
         groups: ORIGINAL,
         timeout: ORIGINAL,
         after: ORIGINAL,
     }
     FreezeWindow {
-        when: when.ruleset().max(KINDS_SINCE),
+        when: when.ruleset().max(Ruleset::V6),
         lasts: ORIGINAL,
         groups: ORIGINAL,
     }
@@ -362,7 +409,7 @@ fields! {
     }
     MetricSource {
         endpoints: ORIGINAL,
-        request: request.needs_ruleset(),
+        request: request.ruleset(),
         queries: newest(queries.keys()),
         labels: labels.ruleset(),
     }
@@ -375,82 +422,96 @@ fields! {
 }
 
 variants! {
-    Role { Controller => ORIGINAL, Witness => WITNESS_SINCE, }
-    Address { Socket => ORIGINAL, Named => WATCHED_SINCE, }
+    Role { Controller => ORIGINAL, Witness => Ruleset::V3, }
+    Address { Socket => ORIGINAL, Named => Ruleset::V8, }
     Require { All | Any | AtLeast | Sufficient => ORIGINAL, }
     OutWhen { AnyCritical | AtLeast => ORIGINAL, }
     OnSwitch { Drain | Cut => ORIGINAL, }
     Mode { Ask | Auto | Observe => ORIGINAL, }
     WhenBothDown { Keep | Refuse => ORIGINAL, }
-    WhenSlow { Ask | Auto => USERS_SINCE, }
-    StickyKey { Cookie | Header => SPLITS_SINCE, }
+    WhenSlow { Ask | Auto => Ruleset::V12, }
+    StickyKey { Cookie | Header => Ruleset::V12, }
     Enforcement { Cooperative | Bounded | Strong => ORIGINAL, }
-    DrillKind { Switch | Outage | Controllers | DryRun => ORIGINAL, Errors | Delay => USERS_SINCE, }
-    EngineKind { Postgresql | Mysql | Patroni | Hooks => ORIGINAL, Files => ARBITER_SINCE, }
+    DrillKind { Switch | Outage | Controllers | DryRun => ORIGINAL, Errors | Delay => Ruleset::V12, }
+    EngineKind { Postgresql | Mysql | Patroni | Hooks => ORIGINAL, Files => Ruleset::V14, }
     MaxLoss { None | AtMost => ORIGINAL, }
     Rejoin { Ask | Auto => ORIGINAL, }
     CutOff { ServeStale | Servfail => ORIGINAL, }
     FixedData { A | Aaaa | Cname | Ns | Mx | Txt | Caa | Srv => ORIGINAL, }
-    ProxyProtocol { V1 | V2 => WATCHED_SINCE, }
-    NotifyKind { Webhook | Program => ALARMS_SINCE, }
-    Demand { AtLeast | AtMost | After | Gate => KINDS_SINCE, }
+    ProxyProtocol { V1 | V2 => Ruleset::V8, }
+    NotifyKind { Webhook | Program => Ruleset::V3, }
+    Demand { AtLeast | AtMost | After | Gate => Ruleset::V6, }
     Metric { Latency | Requests | Failures | Calls => ORIGINAL, }
 }
 
-impl Setting for Format {
-    fn ruleset(&self) -> u32 {
+impl Setting for ProbeKind {
+    fn ruleset(&self) -> Ruleset {
         match self {
-            Self::Template(text) if text.contains("${team}") => TEAMS_SINCE,
+            Self::Tcp => ORIGINAL,
+            Self::Http(probe) => probe.ruleset(),
+            Self::Tls(probe) => probe.ruleset(),
+            Self::Grpc(probe) => probe.ruleset(),
+            Self::Prometheus(probe) => probe.ruleset(),
+            Self::Dns(probe) => probe.ruleset(),
+            Self::Exec(probe) => probe.ruleset(),
+        }
+    }
+}
+
+impl Setting for Format {
+    fn ruleset(&self) -> Ruleset {
+        match self {
+            Self::Template(text) if text.contains("${team}") => Ruleset::V13,
             Self::Template(text) if text.contains("${sign}") || text.contains("${timestamp}") => {
-                CHATS_SINCE
+                Ruleset::V12
             }
             Self::Biplane
             | Self::Alertmanager
             | Self::Pagerduty
             | Self::Slack
             | Self::Discord
-            | Self::Template(_) => WATCHED_SINCE,
-            Self::Teams | Self::Dingtalk | Self::Wecom | Self::Feishu => CHATS_SINCE,
+            | Self::Template(_) => Ruleset::V8,
+            Self::Teams | Self::Dingtalk | Self::Wecom | Self::Feishu => Ruleset::V12,
         }
     }
 }
 
-fn newest<'a, T: Setting + 'a>(settings: impl IntoIterator<Item = &'a T>) -> u32 {
+fn newest<'a, T: Setting + 'a>(settings: impl IntoIterator<Item = &'a T>) -> Ruleset {
     settings.into_iter().map(T::ruleset).max().unwrap_or(ORIGINAL)
 }
 
 impl<T: Setting> Setting for Option<T> {
-    fn ruleset(&self) -> u32 {
+    fn ruleset(&self) -> Ruleset {
         newest(self)
     }
 }
 
 impl<T: Setting> Setting for [T] {
-    fn ruleset(&self) -> u32 {
+    fn ruleset(&self) -> Ruleset {
         newest(self)
     }
 }
 
 impl<T: Setting> Setting for Vec<T> {
-    fn ruleset(&self) -> u32 {
+    fn ruleset(&self) -> Ruleset {
         newest(self)
     }
 }
 
 impl<K, T: Setting> Setting for BTreeMap<K, T> {
-    fn ruleset(&self) -> u32 {
+    fn ruleset(&self) -> Ruleset {
         newest(self.values())
     }
 }
 
 impl<T: Setting> Setting for Box<T> {
-    fn ruleset(&self) -> u32 {
+    fn ruleset(&self) -> Ruleset {
         T::ruleset(self)
     }
 }
 
 impl<T: Setting> Setting for Arc<T> {
-    fn ruleset(&self) -> u32 {
+    fn ruleset(&self) -> Ruleset {
         T::ruleset(self)
     }
 }

@@ -11,9 +11,8 @@ use super::cluster::Cluster;
 use super::removed::{Anchor, RemovedGroup, forget_oldest, last_plane, record_of};
 use crate::ledger::lease::exclusivity::operation_in_progress;
 use crate::ledger::outage::records::rename_outage;
-use crate::ledger::since::SAFE_CHANGES_SINCE;
 use crate::ledger::state::{Entry, Ledger};
-use crate::ledger::{EventKind, GroupState, RefusalReason, limits};
+use crate::ledger::{EventKind, GroupState, RefusalReason, Ruleset, limits};
 
 /// The relation between the groups of two configurations.
 pub(super) struct Succession<'a> {
@@ -36,7 +35,7 @@ impl<'a> Succession<'a> {
     /// Matches the groups of `new` with those of `old`, which is in force, and with removed ones.
     pub(super) fn between(ledger: &Ledger, old: &'a Cluster, new: &'a Cluster) -> Self {
         let mut this = Self { old, new, predecessors: BTreeMap::new() };
-        if ledger.ruleset() < SAFE_CHANGES_SINCE {
+        if !ledger.has(Ruleset::V12) {
             return this;
         }
         let removed = ledger.settings.removed();
@@ -130,7 +129,7 @@ impl<'a> Succession<'a> {
     /// Refuses an entirely new group that takes over the gateway routes or DNS names of a removed
     /// group on the other plane, and any exclusive group that takes over data on the other plane.
     pub(super) fn check_anchors(&self, ledger: &Ledger) -> Result<(), RefusalReason> {
-        if ledger.ruleset() < SAFE_CHANGES_SINCE {
+        if !ledger.has(Ruleset::V12) {
             return Ok(());
         }
         let (had, has) = (Anchor::by_group(self.old), Anchor::by_group(self.new));
@@ -178,7 +177,7 @@ impl<'a> Succession<'a> {
     /// The old configuration must still be in force.
     pub(super) fn hand_over(&self, ledger: &mut Ledger, index: u64) -> Vec<GroupChange> {
         let unchanged = self.old.groups.keys().eq(self.new.groups.keys());
-        if unchanged || ledger.ruleset() < SAFE_CHANGES_SINCE {
+        if unchanged || !ledger.has(Ruleset::V12) {
             return Vec::new();
         }
         let mut removed = (**ledger.settings.removed()).clone();

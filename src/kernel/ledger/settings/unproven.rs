@@ -9,7 +9,7 @@ use biplane_model::{Collect as _, GroupName, PlaneName, ServiceName};
 use super::removed::Anchor;
 use super::succession::Succession;
 use crate::health::{Check, Service, Verdict};
-use crate::ledger::since::SAFE_CHANGES_SINCE;
+use crate::ledger::Ruleset;
 use crate::ledger::state::Ledger;
 
 /// For each service, the indexes of the planes on which its checks have yet to pass.
@@ -35,7 +35,7 @@ impl Ledger {
 /// in that form. The old configuration must still be in force.
 pub(super) fn newly_unproven(ledger: &Ledger, change: &Succession<'_>) -> Unproven {
     let mut found = Unproven::new();
-    if ledger.ruleset() < SAFE_CHANGES_SINCE {
+    if !ledger.has(Ruleset::V12) {
         return found;
     }
     let Succession { old, new, .. } = change;

@@ -17,7 +17,6 @@ use super::state::ShiftKey;
 use crate::drill::DrillKind;
 use crate::ledger::arbiter::admit;
 use crate::ledger::author::shortened;
-use crate::ledger::since::ATTEMPTS_SINCE;
 use crate::ledger::split::comeback::{cancel_return, is_automatic_return, note_shift_end};
 use crate::ledger::split::course::Course;
 use crate::ledger::state::{Entry, Ledger};
@@ -26,10 +25,7 @@ use crate::ledger::switchover::budget::note_trial_time;
 use crate::ledger::switchover::step::{Transition, abort_event};
 use crate::ledger::switchover::wake::begin_waking;
 use crate::ledger::users::trial::{note_last_step, note_steps_end};
-use crate::ledger::{
-    ARBITER_SINCE, Applied, DRILLS_SINCE, EventKind, Evidence, MONTHS_SINCE, Outcome,
-    RefusalReason, limits,
-};
+use crate::ledger::{Applied, EventKind, Evidence, Outcome, RefusalReason, Ruleset, limits};
 use crate::policy::Hold;
 use crate::shift::{
     self, Compared, Event, Shift, ShiftStep, State, StepComparisonResult, TrialResult,
@@ -42,8 +38,8 @@ pub(crate) fn begin_shift(
     command: ShiftCommand,
     origin: Origin,
 ) -> Result<ShiftId, RefusalReason> {
-    if ledger.ruleset() < DRILLS_SINCE {
-        return Err(RefusalReason::NeedsRuleset(DRILLS_SINCE));
+    if !ledger.has(Ruleset::V5) {
+        return Err(RefusalReason::NeedsRuleset(Ruleset::V5.number()));
     }
     let ShiftCommand { by, group, steps, bake_ms, answers, admit_permille, trial, reason, .. } =
         command;
@@ -78,7 +74,7 @@ pub(crate) fn begin_shift(
         relief: None,
         to_split,
         from_share,
-        origin: (ledger.ruleset() >= ARBITER_SINCE).then_some(origin),
+        origin: (ledger.has(Ruleset::V14)).then_some(origin),
         state: State::Comparing,
         rungs: Vec::new(),
         began: ledger.stamp(),
@@ -128,7 +124,7 @@ impl Ledger {
             let why = reasons::shift_with_before_hook();
             obstacles.push(why);
         }
-        if self.ruleset() >= MONTHS_SINCE && !sends_users(self, group) {
+        if self.has(Ruleset::V7) && !sends_users(self, group) {
             obstacles.push(reasons::shift_without_routes(&group));
         }
         if self.takes_two(group) {
@@ -171,7 +167,7 @@ pub(crate) fn shift_compared(
     // A step changes the route, which would void a switchover in its precheck.
     if found != StepComparisonResult::Worse
         && ledger.in_flight(&shift.group)
-        && ledger.ruleset() >= ATTEMPTS_SINCE
+        && ledger.has(Ruleset::V13)
     {
         return;
     }
@@ -213,7 +209,7 @@ pub(crate) fn take_next_rung(ledger: &mut Ledger, entry: &mut Entry, id: ShiftId
     if let Some(last) = ledger.last_switchover(&shift.group)
         && last.id.index >= id.index
         && last.epoch.is_some()
-        && ledger.ruleset() >= ATTEMPTS_SINCE
+        && ledger.has(Ruleset::V13)
     {
         let why = reasons::interrupted_by_switchover(&last.id, &last.kind, &last.cause);
         return end_shift(ledger, entry, id, Verdict::Interrupted, why);
@@ -233,7 +229,7 @@ pub(crate) fn take_next_rung(ledger: &mut Ledger, entry: &mut Entry, id: ShiftId
         let why = reasons::trial_succeeded(&shift.share(), &shift.to);
         let last = shift.rungs.last().and_then(|rung| rung.compared.as_ref());
         let fit = last.is_some_and(|compared| compared.found == StepComparisonResult::Fit);
-        if !fit && ledger.ruleset() >= MONTHS_SINCE {
+        if !fit && ledger.has(Ruleset::V7) {
             let why = reasons::trial_not_compared();
             return turn_shift_back(ledger, entry, id, Verdict::Interrupted, why);
         }
@@ -502,7 +498,7 @@ fn abandon_waiting_switchover(
     why: &Reason,
 ) {
     let waiting = ledger.last_switchover(group).filter(|it| it.state.is_waiting()).map(|it| it.id);
-    if let Some(id) = waiting.filter(|_| ledger.ruleset() >= ATTEMPTS_SINCE) {
+    if let Some(id) = waiting.filter(|_| ledger.has(Ruleset::V13)) {
         let step = Transition::without_proof(switchover::Event::Abandon);
         advance_switchover(ledger, entry, id, step, Vec::new(), why.clone());
     }
@@ -515,7 +511,7 @@ fn note_trial(ledger: &mut Ledger, shift: &Shift, verdict: Verdict, why: &Reason
         Verdict::Failed => false,
         Verdict::Interrupted | Verdict::Refused => return,
     };
-    if !shift.trial || ledger.ruleset() < MONTHS_SINCE {
+    if !shift.trial || !ledger.has(Ruleset::V7) {
         return;
     }
     let plane = shift.to.clone();

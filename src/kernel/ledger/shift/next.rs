@@ -5,8 +5,7 @@ use biplane_model::mutants::{self, Mutant};
 use biplane_model::{Reason, Verdict, VerificationResult, reasons};
 
 use crate::ledger::facts::is_out;
-use crate::ledger::since::ATTEMPTS_SINCE;
-use crate::ledger::{ARBITER_SINCE, Evidence, Ledger, MONTHS_SINCE};
+use crate::ledger::{Evidence, Ledger, Ruleset};
 use crate::policy::PlaneSum;
 use crate::shift::{Shift, State};
 use crate::switchover::{self, Switchover};
@@ -40,14 +39,14 @@ pub(super) fn next_of_shift(ledger: &Ledger, shift: &Shift) -> Option<NextShiftS
         it.state.is_waiting()
             || (it.state == switchover::State::Prechecking && ledger.is_waking(&it.group, &it.to))
     };
-    let is_held = last.is_some_and(|it| waits(it) && ledger.ruleset() >= ATTEMPTS_SINCE)
+    let is_held = last.is_some_and(|it| waits(it) && ledger.has(Ruleset::V13))
         && !mutants::active(Mutant::M149PauseHoldsShift);
     if let Some(last) = last.filter(|_| !is_held) {
         return next_of_switched(ledger, shift, last);
     }
     let to = ledger.settings.plane_index(&shift.to)?;
     let sum = |plane| ledger.sum(&shift.group, plane, Evidence::Reports);
-    let newer = ledger.ruleset() >= MONTHS_SINCE;
+    let newer = ledger.has(Ruleset::V7);
     // The original plane need not be fully healthy to be better than a plane that is down.
     let home = if newer { !is_out(ledger, &shift.group) } else { sum(1 - to).good() };
     // In a split, `is_out` may speak of the target.
@@ -62,8 +61,7 @@ pub(super) fn next_of_shift(ledger: &Ledger, shift: &Shift) -> Option<NextShiftS
         return (due && !is_held).then_some(NextShiftStep::Lower);
     }
     // A freeze keeps the group on its own plane, and no users on a target that has failed.
-    let is_lost =
-        ledger.ruleset() >= ARBITER_SINCE && sum(to).fails() && home && !shift.awaits_target();
+    let is_lost = ledger.has(Ruleset::V14) && sum(to).fails() && home && !shift.awaits_target();
     if state.frozen.is_some() && !is_lost {
         return None;
     }

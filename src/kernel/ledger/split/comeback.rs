@@ -11,9 +11,8 @@ use serde::{Deserialize, Serialize};
 
 use crate::ledger::arbiter::way_back::Return;
 use crate::ledger::shift::apply::begin_shift;
-use crate::ledger::since::ATTEMPTS_SINCE;
 use crate::ledger::state::{Entry, Ledger};
-use crate::ledger::{AlarmKind, Applied, Evidence, RequestKey, ShiftCommand, limits};
+use crate::ledger::{AlarmKind, Applied, Evidence, RequestKey, Ruleset, ShiftCommand, limits};
 use crate::shift::{self, Shift};
 use crate::switchover::Origin;
 
@@ -252,8 +251,7 @@ impl Ledger {
     /// Returns the alarm which says that users cannot reach the plane without users.
     fn broken_path(&self, group: &GroupName) -> Option<Reason> {
         let text = &self.alarms_kept().about(AlarmKind::NotReady, group.as_str())?.condition.text;
-        (self.ruleset() >= ATTEMPTS_SINCE && text.mentions(ReasonKind::SplitNeedsPaths))
-            .then(|| text.clone())
+        (self.has(Ruleset::V13) && text.mentions(ReasonKind::SplitNeedsPaths)).then(|| text.clone())
     }
 
     /// Returns what the group's split waits for, if it returns by itself.

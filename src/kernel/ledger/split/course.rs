@@ -2,7 +2,7 @@
 
 use biplane_model::{GroupName, PlaneName, Reason, reasons};
 
-use crate::ledger::{Ledger, SPLITS_SINCE};
+use crate::ledger::{Ledger, Ruleset};
 use crate::shift::SPLIT_STEP;
 
 /// The way that a shift would take from the group's current route.
@@ -24,8 +24,7 @@ impl Ledger {
     /// Returns the course of a shift with those of `steps` that lie on its way, or `None` for an
     /// unknown group.
     pub(crate) fn shift_course(&self, group: &GroupName, mut steps: Vec<u8>) -> Option<Course> {
-        let to_split =
-            self.ruleset() >= SPLITS_SINCE && steps.pop_if(|last| *last == SPLIT_STEP).is_some();
+        let to_split = self.has(Ruleset::V12) && steps.pop_if(|last| *last == SPLIT_STEP).is_some();
         let route = self.routes().get(group)?;
         let split = &self.settings.group(group)?.split;
         let (mut home, mut to) = (&route.plane, self.settings.other_plane(&route.plane)?);

@@ -12,8 +12,8 @@ use biplane_model::mutants::{self, Mutant};
 use biplane_model::{GroupName, PlaneName, WallTime};
 use serde::{Deserialize, Serialize};
 
-use super::since::ATTEMPTS_SINCE;
 use super::{Evidence, Ledger};
+use crate::ledger::Ruleset;
 
 /// The split of a group that has one in the cluster file, or whose users are still split.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -68,7 +68,7 @@ impl Ledger {
         let last = self.last_switchover(group);
         let last = last.filter(|it| {
             !it.state.is_waiting()
-                || self.ruleset() < ATTEMPTS_SINCE
+                || !self.has(Ruleset::V13)
                 || mutants::active(Mutant::M150PauseHidesPlane)
         });
         if let Some(last) = last.filter(|last| !last.state.ended() && last.base == route.epoch) {

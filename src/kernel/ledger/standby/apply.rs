@@ -22,8 +22,7 @@ use crate::ledger::evacuation::command::EvacuationDrill;
 use crate::ledger::limits::{SHIFTS_AT_ONCE, SITE_DRILLS_KEPT, SITE_OBSTACLES};
 use crate::ledger::state::{Entry, Ledger};
 use crate::ledger::{
-    ARBITER_SINCE, Applied, EvacuateCommand, EventKind, Outcome, RefusalReason, RequestKey,
-    SCHEDULE,
+    Applied, EvacuateCommand, EventKind, Outcome, RefusalReason, RequestKey, Ruleset, SCHEDULE,
 };
 
 pub(crate) fn start_site_drill(
@@ -48,8 +47,7 @@ fn begin(
     entry.drills_started += 1;
     let is_asleep = |it: &&GroupName| ledger.is_asleep(it, &plane);
     let isolates = wish.kind == SiteDrillKind::Isolation;
-    let takes_part =
-        |it: &&GroupName| ledger.ruleset() >= ARBITER_SINCE && !(isolates && is_asleep(it));
+    let takes_part = |it: &&GroupName| ledger.has(Ruleset::V14) && !(isolates && is_asleep(it));
     let drill = SiteDrill {
         id,
         kind: wish.kind,
@@ -351,7 +349,7 @@ fn end(ledger: &mut Ledger, entry: &mut Entry, id: DrillId) {
             note_drilled(ledger, group);
         }
     }
-    let text = if drill.is_unverified() && ledger.ruleset() >= ARBITER_SINCE {
+    let text = if drill.is_unverified() && ledger.has(Ruleset::V14) {
         reasons::drill_ended_unverified(&id, &why)
     } else {
         reasons::ended_with_verdict(&id, &verdict, &why)

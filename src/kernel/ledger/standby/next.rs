@@ -5,7 +5,7 @@ use biplane_model::{GroupName, Reason, Verdict, reasons};
 use super::search;
 use crate::drill::{CutScope, SiteDrill, SiteDrillKind, SiteDrillState as State, limits};
 use crate::ledger::limits::DRILL_ALONE;
-use crate::ledger::{ARBITER_SINCE, Evacuation, Ledger};
+use crate::ledger::{Evacuation, Ledger, Ruleset};
 use crate::switchover::Kind;
 
 #[derive(Debug)]
@@ -146,7 +146,7 @@ fn trouble_of_move(ledger: &Ledger, drill: &SiteDrill, evacuation: &Evacuation) 
 /// Describes a move that holds up the drill for too long. Delays must not let one person keep a group
 /// with `two_persons` away for longer than a drill of it may last.
 fn overdue(ledger: &Ledger, drill: &SiteDrill, evacuation: &Evacuation) -> Option<Reason> {
-    let is_long = ledger.ruleset() >= ARBITER_SINCE
+    let is_long = ledger.has(Ruleset::V14)
         && drill.scheduled.is_none()
         && drill.began.at + DRILL_ALONE + limits::SETTLED_WITHIN <= ledger.time;
     let late = evacuation.departed().find(|group| {

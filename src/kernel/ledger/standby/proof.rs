@@ -9,7 +9,7 @@ use serde::{Deserialize, Serialize};
 
 use crate::drill::{DrillFinding, SiteDrill, SiteDrillKind, limits};
 use crate::ledger::limits::DRILLED_WITHIN;
-use crate::ledger::{ARBITER_SINCE, Ledger};
+use crate::ledger::{Ledger, Ruleset};
 
 /// A failure that no later drill has refuted.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -146,7 +146,7 @@ pub(super) fn record(ledger: &mut Ledger, drill: &Arc<SiteDrill>) {
         groups: groups.collect(),
     });
     let has_begun = drill.stayed.is_some() || drill.evacuation.is_some();
-    if has_begun && ledger.ruleset() >= ARBITER_SINCE {
+    if has_begun && ledger.has(Ruleset::V14) {
         proofs.unfinished.retain(|it| it.kind != drill.kind);
         let is_unfinished = passed.is_none() && drill.findings.is_empty();
         proofs.unfinished.extend(is_unfinished.then(|| Arc::clone(drill)));

@@ -6,7 +6,7 @@ use biplane_model::{Reason, reasons};
 use super::command::SwitchCommand;
 use crate::ledger::arbiter::{Intent, Stage, admit};
 use crate::ledger::author::shortened;
-use crate::ledger::{KINDS_SINCE, Ledger, RefusalReason};
+use crate::ledger::{Ledger, RefusalReason, Ruleset};
 use crate::switchover::{Kind, Origin, Switchover};
 
 /// The way in which an operator requests a switchover.
@@ -33,8 +33,8 @@ impl Ledger {
                 against.push(RefusalReason::TwoPersons(moved.group.clone()));
             }
             Authorization::One => {}
-            Authorization::Two if self.ruleset() < KINDS_SINCE => {
-                against.push(RefusalReason::NeedsRuleset(KINDS_SINCE));
+            Authorization::Two if !self.has(Ruleset::V6) => {
+                against.push(RefusalReason::NeedsRuleset(Ruleset::V6.number()));
             }
             Authorization::Two => {
                 against.extend(

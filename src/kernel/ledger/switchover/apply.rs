@@ -26,10 +26,7 @@ use crate::ledger::outage::records::note_switchover;
 use crate::ledger::round::verdicts::{Evidence, votes_about};
 use crate::ledger::split::comeback;
 use crate::ledger::state::{Entry, Ledger};
-use crate::ledger::{
-    ARBITER_SINCE, Applied, EVIDENCE_SINCE, EventKind, GUARDS_SINCE, LEASES_SINCE, RefusalReason,
-    Refused,
-};
+use crate::ledger::{Applied, EventKind, RefusalReason, Refused, Ruleset};
 use crate::switchover::{Event, FailedCheck, Kind, State, Step, Switchover};
 
 /// Adds a switchover to the ledger and starts it. An unfinished earlier switchover of the group is
@@ -42,7 +39,7 @@ pub(crate) fn begin_switchover(
     let id = SwitchoverId { index: entry.index, nth: entry.decided };
     entry.decided += 1;
     switchover.id = id;
-    if ledger.ruleset() >= GUARDS_SINCE {
+    if ledger.has(Ruleset::V3) {
         // Capture the conditions before this becomes the group's latest switchover and counts
         // against the budget.
         let evidence = switchover.question.map_or(Evidence::Reports, Evidence::Ballots);
@@ -51,7 +48,7 @@ pub(crate) fn begin_switchover(
             .map(|conditions| Arc::new(conditions.in_form(ledger.form())));
     }
     switchover.passed_over = passed_over_by(ledger, &switchover);
-    if ledger.ruleset() >= LEASES_SINCE {
+    if ledger.has(Ruleset::V4) {
         let settings = ledger.settings.group(&switchover.group);
         switchover.handover.enforcement =
             settings.and_then(|group| Some(group.exclusive?.enforcement));
@@ -92,7 +89,7 @@ pub(crate) fn begin_switchover(
         let text = reasons::switchover_overtaken(&old, &id);
         ledger.emit(entry, EventKind::Switchover, Some(of), text);
     }
-    if ledger.ruleset() >= ARBITER_SINCE
+    if ledger.has(Ruleset::V14)
         && switchover.graceful()
         && ledger.database(&switchover.group).is_some()
     {
@@ -309,7 +306,7 @@ fn note_verification(
     event: Event,
     found: Option<Arc<Verification>>,
 ) {
-    if ledger.ruleset() < EVIDENCE_SINCE {
+    if !ledger.has(Ruleset::V12) {
         return;
     }
     match event {

@@ -9,8 +9,7 @@ use biplane_model::{GroupName, LedgerTime};
 
 use super::kept::SwitchoverKey;
 use crate::ledger::groups::GroupStore;
-use crate::ledger::since::{ALL_TIMES_SINCE, ATTEMPTS_SINCE, OWN_COOLDOWN_SINCE};
-use crate::ledger::{ARBITER_SINCE, Ledger, SERVED_SINCE, is_take_back, limits};
+use crate::ledger::{Ledger, Ruleset, is_take_back, limits};
 use crate::policy::Facts;
 use crate::switchover::{Kind, Step, Switchover};
 
@@ -25,15 +24,15 @@ pub(super) fn cooldowns_from(
     practised: bool,
     before: Option<LedgerTime>,
 ) -> Option<LedgerTime> {
-    if ledger.ruleset() < OWN_COOLDOWN_SINCE {
+    if !ledger.has(Ruleset::V8) {
         return if practised { before } else { Some(ledger.time) };
     }
     let last = ledger.last_switchover(group)?;
     let is_trial = ledger.trial(group).is_some_and(|it| it.switchover == Some(last.id))
         && (last.kind == Kind::Automatic || ledger.is_automatic_relief(last.shift));
     // An exclusive group that returns before its target has started gets a new epoch on the same plane.
-    let is_attempt = ledger.ruleset() >= ATTEMPTS_SINCE
-        && (last.kind != Kind::Automatic || ledger.ruleset() >= ARBITER_SINCE)
+    let is_attempt = ledger.has(Ruleset::V13)
+        && (last.kind != Kind::Automatic || ledger.has(Ruleset::V14))
         && last.steps.iter().any(|it| it.step == Step::Undoing)
         && last.steps.iter().all(|it| it.step != Step::Routed);
     match last.kind {
@@ -61,7 +60,7 @@ pub(super) fn charge_budget(ledger: &mut Ledger, switchover: &Switchover) {
 /// Records the time of an automatic switchover. Times are retained regardless of the budget,
 /// because a later configuration may count more of them.
 pub(crate) fn note_automatic(ledger: &mut Ledger, group: &GroupName) {
-    let all = ledger.ruleset() >= ALL_TIMES_SINCE;
+    let all = ledger.has(Ruleset::V3);
     let budget = ledger.config().and_then(|c| c.groups.get(group)?.policy.budget);
     let keep = budget.map_or(0, |budget| usize::try_from(budget.switches).unwrap_or(usize::MAX));
     if let Some(state) = ledger.groups.switchover_mut(group, SwitchoverKey(())) {
@@ -78,7 +77,7 @@ pub(crate) fn note_automatic(ledger: &mut Ledger, group: &GroupName) {
 
 /// Records the time of an automatic trial.
 pub(crate) fn note_trial_time(ledger: &mut Ledger, group: &GroupName) {
-    if ledger.ruleset() < SERVED_SINCE || mutants::active(Mutant::M148TrialUsesBudget) {
+    if !ledger.has(Ruleset::V13) || mutants::active(Mutant::M148TrialUsesBudget) {
         return note_automatic(ledger, group);
     }
     if let Some(state) = ledger.groups.switchover_mut(group, SwitchoverKey(())) {

@@ -8,7 +8,7 @@ use biplane_model::{Field, GroupName, Reason, Reasons, reasons};
 
 use super::kept::{FailoverDelay, SwitchoverKey};
 use crate::ledger::outage::records::keep_delays;
-use crate::ledger::{Evidence, Ledger, WATCHED_SINCE, limits};
+use crate::ledger::{Evidence, Ledger, Ruleset, limits};
 use crate::policy::{Decision, Hold};
 use crate::switchover::{Delay, Switchover};
 
@@ -26,7 +26,7 @@ pub(crate) fn begin_delays(ledger: &mut Ledger, group: &GroupName) {
 /// Records the reasons that currently block the group's failover, and ends those that have cleared.
 pub(crate) fn look_at_delays(ledger: &mut Ledger, group: &GroupName) {
     let out = ledger.groups().get(group).is_some_and(|state| state.out_since.is_some());
-    if ledger.ruleset() < WATCHED_SINCE || !out || ledger.rehearsed(group).is_some() {
+    if !ledger.has(Ruleset::V8) || !out || ledger.rehearsed(group).is_some() {
         return;
     }
     let found: Vec<Reason> = match ledger.decision(group, Evidence::Reports) {

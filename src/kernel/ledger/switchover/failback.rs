@@ -12,7 +12,7 @@ use crate::ledger::arbiter::way_back::Return;
 use crate::ledger::conditions::rules::goes_before;
 use crate::ledger::settings::kept::SettingsStore;
 use crate::ledger::state::{Entry, Ledger};
-use crate::ledger::{DATABASES_SINCE, limits};
+use crate::ledger::{Ruleset, limits};
 use crate::switchover::{FAILBACK, Origin, State, Switchover};
 
 impl Ledger {
@@ -143,7 +143,7 @@ fn begin_failback(
     let since = ledger.groups().get(group)?.home_well?.since;
     let healthy_ms = ledger.wall.0.saturating_sub(since.wall.0);
     let cause = match healthy_ms / 60_000 {
-        0 if ledger.ruleset() >= DATABASES_SINCE => reasons::data_home_recovered(&to, &healthy_ms),
+        0 if ledger.has(Ruleset::V12) => reasons::data_home_recovered(&to, &healthy_ms),
         minutes => reasons::home_recovered(&to, &minutes),
     };
     let switchover = admit(ledger, &intent, FAILBACK, cause).ok()?;

@@ -11,7 +11,7 @@ use biplane_model::{Field, GroupName, PlaneName, Reason, reasons, whole_ms};
 use super::apply::begin_switchover;
 use crate::ledger::arbiter::admit;
 use crate::ledger::state::{Entry, Ledger};
-use crate::ledger::{ARBITER_SINCE, AlarmKind, Evidence, RefusalReason};
+use crate::ledger::{AlarmKind, Evidence, RefusalReason, Ruleset};
 use crate::policy::Hold;
 use crate::switchover::{FOLLOWS, Origin, State, Switchover};
 
@@ -83,7 +83,7 @@ impl Ledger {
         let hook = self
             .settings
             .group(group)
-            .filter(|_| self.ruleset() >= ARBITER_SINCE)?
+            .filter(|_| self.has(Ruleset::V14))?
             .hooks
             .replication
             .as_ref()?;
@@ -106,7 +106,7 @@ impl Ledger {
     ) -> impl Iterator<Item = &'a Arc<Switchover>> {
         let followers = self
             .followers_of(&leader.group)
-            .filter(|_| self.ruleset() >= ARBITER_SINCE && leader.graceful());
+            .filter(|_| self.has(Ruleset::V14) && leader.graceful());
         followers
             .filter_map(|it| self.last_switchover(it))
             .filter(|it| it.id > leader.id && it.to == leader.to)

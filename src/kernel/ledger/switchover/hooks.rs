@@ -5,7 +5,7 @@ use biplane_model::{GroupName, PlaneName, Reason, SwitchoverId, reasons};
 use super::command::HookReceipt;
 use super::kept::SwitchoverKey;
 use crate::ledger::state::{Entry, Ledger};
-use crate::ledger::{Applied, EventKind, LEASES_SINCE, RefusalReason, Refused};
+use crate::ledger::{Applied, EventKind, RefusalReason, Refused, Ruleset};
 use crate::switchover::{Hook, HookNote, Hooks, Kind, KnownLag, State, Switchover};
 
 impl Ledger {
@@ -97,7 +97,7 @@ pub(crate) fn note_lag(ledger: &mut Ledger, group: &GroupName, plane: PlaneName,
     let acts = ledger.routes().get(group).is_none_or(|route| route.plane == plane);
     let asked = ledger.settings.group(group);
     let asked = asked.is_some_and(|settings| settings.hooks.replication.is_some());
-    if acts || !asked || ledger.ruleset() < LEASES_SINCE {
+    if acts || !asked || !ledger.has(Ruleset::V4) {
         return;
     }
     let known = KnownLag { plane, lag_ms, at: ledger.time, wall: ledger.wall };
@@ -111,7 +111,7 @@ fn takes_receipt(
     id: SwitchoverId,
     receipt: &HookReceipt,
 ) -> Result<(), RefusalReason> {
-    if ledger.ruleset() < LEASES_SINCE {
+    if !ledger.has(Ruleset::V4) {
         return Err(RefusalReason::Unknown("hooks are not known yet".into()));
     }
     let switchover = ledger.switchovers().get(&id).ok_or(RefusalReason::NoSuchSwitchover(id))?;

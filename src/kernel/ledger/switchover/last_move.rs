@@ -9,9 +9,8 @@ use serde::{Deserialize, Serialize};
 
 use super::kept::SwitchoverKey;
 use crate::ledger::arbiter::way_back::is_last_attempt;
-use crate::ledger::since::ATTEMPTS_SINCE;
 use crate::ledger::users::errors::left_for_user_errors;
-use crate::ledger::{GroupState, Ledger};
+use crate::ledger::{GroupState, Ledger, Ruleset};
 use crate::switchover::{Origin, State, Step, Switchover};
 
 /// The facts of a move that later decisions need. They outlast the switchover's record.
@@ -114,8 +113,7 @@ pub(crate) fn is_failback_given_up(switchover: &Switchover) -> bool {
 
 /// Stores the group's last move. Call it before a new switchover becomes the group's latest.
 pub(super) fn keep_last_move(ledger: &mut Ledger, group: &GroupName) {
-    let Some(mut last) = ledger.last_move(group).filter(|_| ledger.ruleset() >= ATTEMPTS_SINCE)
-    else {
+    let Some(mut last) = ledger.last_move(group).filter(|_| ledger.has(Ruleset::V13)) else {
         return;
     };
     let is_given_up = ledger.last_switchover(group).is_some_and(|it| is_failback_given_up(it));

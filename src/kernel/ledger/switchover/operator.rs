@@ -15,7 +15,7 @@ use crate::ledger::author::shortened;
 use crate::ledger::drill::apply::end_drill;
 use crate::ledger::request_outcomes::RequestOutcomes;
 use crate::ledger::state::{Entry, Ledger};
-use crate::ledger::{Applied, EventKind, LEASES_SINCE, Outcome, RefusalReason};
+use crate::ledger::{Applied, EventKind, Outcome, RefusalReason, Ruleset};
 use crate::switchover::{AcceptedLoss, Event, Hook, HookNote, Intervention, State, Switchover};
 
 pub(crate) fn switch(ledger: &mut Ledger, entry: &mut Entry, command: SwitchCommand) -> Outcome {
@@ -53,8 +53,8 @@ pub(crate) fn intervene(
     entry: &mut Entry,
     command: InterveneCommand,
 ) -> Result<(), RefusalReason> {
-    if ledger.ruleset() < LEASES_SINCE {
-        return Err(RefusalReason::NeedsRuleset(LEASES_SINCE));
+    if !ledger.has(Ruleset::V4) {
+        return Err(RefusalReason::NeedsRuleset(Ruleset::V4.number()));
     }
     let InterveneCommand { by, switchover: id, what, accept_loss, reason, .. } = command;
     let switchover =
@@ -144,7 +144,7 @@ fn skip(
         }
         (State::Fencing, _) if catches_up(ledger, switchover) => {
             let loss = accept_loss.ok_or(RefusalReason::NoLossNamed)?;
-            let named = ledger.ruleset() >= crate::ledger::DATABASES_SINCE;
+            let named = ledger.has(Ruleset::V12);
             ledger.switchovers.change(id, |s| {
                 s.handover.accepted_loss = Some(loss);
                 s.handover.accepted_by = named.then(|| by.to_owned());

@@ -3,18 +3,14 @@
 
 use biplane_model::{GroupName, PlaneName, Reason, reasons};
 
-use crate::ledger::{AskState, Evidence, Ledger};
+use crate::ledger::{AskState, Evidence, Ledger, Ruleset};
 use crate::switchover::{Event, Kind, Switchover};
-
-/// First ruleset in which a switchover's record lists the restrictions and operations that it
-/// overrode.
-const PASSED_OVER_SINCE: u32 = 8;
 
 /// Returns `Ledger::passed_over` for a switchover that is about to start. The list is empty if the
 /// switchover belongs to a drill or a shift, because it does not end that operation.
 pub(super) fn passed_over_by(ledger: &Ledger, switchover: &Switchover) -> Vec<Reason> {
     let Switchover { group, to, kind, drill, shift, .. } = switchover;
-    if ledger.ruleset() < PASSED_OVER_SINCE || drill.is_some() || shift.is_some() {
+    if !ledger.has(Ruleset::V8) || drill.is_some() || shift.is_some() {
         return Vec::new();
     }
     ledger.passed_over(group, to, *kind)

@@ -10,7 +10,7 @@ use super::user_hold::release_if_started;
 use crate::lease::{Holder, ProcessOrder, ProcessReport, ProcessState};
 use crate::ledger::lease::fence::change_lease;
 use crate::ledger::state::{Entry, Ledger};
-use crate::ledger::{ARBITER_SINCE, RefusalReason};
+use crate::ledger::{RefusalReason, Ruleset};
 use crate::switchover::{State, Switchover};
 
 impl Ledger {
@@ -57,7 +57,7 @@ impl Ledger {
             own.or_else(of_leader).map_or_else(ProcessOrder::default, |(switchover, stop)| {
                 ProcessOrder { awaited_by: switchover.handover.held_users.map(|it| it.index), stop }
             });
-        (self.ruleset() >= ARBITER_SINCE).then_some(order)
+        (self.has(Ruleset::V14)).then_some(order)
     }
 
     /// Returns the report of an agent on a switchover's target whose processes have not started.
@@ -85,7 +85,7 @@ pub(crate) fn note_processes(
 ) -> BTreeMap<GroupName, RefusalReason> {
     let mut refused = BTreeMap::new();
     // A controller of an older version does not read them.
-    let is_known = ledger.ruleset() >= ARBITER_SINCE;
+    let is_known = ledger.has(Ruleset::V14);
     for (group, mut report) in reports.into_iter().filter(|_| is_known) {
         report.error.iter_mut().for_each(|it| it.truncate(it.floor_char_boundary(DATABASE_TEXT)));
         match change_lease(&mut ledger.leases, entry, &group, |lease| {

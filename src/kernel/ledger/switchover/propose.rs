@@ -10,9 +10,8 @@ use super::command::{Move, Proposal, SwitchCommand};
 use crate::ledger::access::proposer::is_from_proposer;
 use crate::ledger::approval::apply::{close_request, forget_old_asks, insert_ask};
 use crate::ledger::author::shortened;
-use crate::ledger::since::RECHECKS_SINCE;
 use crate::ledger::state::{Entry, Ledger};
-use crate::ledger::{ApprovalRequest, AskState, KINDS_SINCE, Outcome, RefusalReason, limits};
+use crate::ledger::{ApprovalRequest, AskState, Outcome, RefusalReason, Ruleset, limits};
 use crate::policy::ASK_EXPIRES;
 
 pub(crate) fn propose(
@@ -20,8 +19,8 @@ pub(crate) fn propose(
     entry: &mut Entry,
     switch: SwitchCommand,
 ) -> Result<AskId, RefusalReason> {
-    if ledger.ruleset() < KINDS_SINCE {
-        return Err(RefusalReason::NeedsRuleset(KINDS_SINCE));
+    if !ledger.has(Ruleset::V6) {
+        return Err(RefusalReason::NeedsRuleset(Ruleset::V6.number()));
     }
     let switch = SwitchCommand { proposer: is_from_proposer(ledger, &switch), ..switch };
     if switch.proposer
@@ -47,7 +46,7 @@ pub(crate) fn propose(
             return Ok(ask);
         }
         // A request that is refused replaces nothing.
-        if outranks || ledger.ruleset() >= RECHECKS_SINCE {
+        if outranks || ledger.has(Ruleset::V12) {
             fail_on_first(ledger.against_switch(&switch, Authorization::Two))?;
         }
         let why = reasons::proposal_replaced(&switch.by);

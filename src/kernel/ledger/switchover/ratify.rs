@@ -11,17 +11,15 @@ use super::command::Move;
 use super::step::Transition;
 use crate::ledger::arbiter::{Intent, Stage, admit_at};
 use crate::ledger::round::verdicts::{Evidence, votes_about};
-use crate::ledger::since::ONE_DECISION_SINCE;
 use crate::ledger::state::{Entry, Ledger};
 use crate::ledger::users::trial::begin_trial;
-use crate::ledger::{ARBITER_SINCE, AskState, RefusalReason, Refused, limits};
+use crate::ledger::{AskState, RefusalReason, Refused, Ruleset, limits};
 use crate::policy::Mode;
 use crate::switchover::{Event, Kind, Origin, Switchover};
 
 pub(crate) fn decide(ledger: &mut Ledger, entry: &mut Entry, round: QuestionId, moves: Vec<Move>) {
     let moves = ledger.applying_node.reorder(moves);
-    let routes_too =
-        ledger.ruleset() >= ONE_DECISION_SINCE && moves.len() >= limits::ROUTED_TOGETHER;
+    let routes_too = ledger.has(Ruleset::V13) && moves.len() >= limits::ROUTED_TOGETHER;
     for moved in moves {
         let group = moved.group.clone();
         match ratify(ledger, round, &moved) {
@@ -30,7 +28,7 @@ pub(crate) fn decide(ledger: &mut Ledger, entry: &mut Entry, round: QuestionId, 
                 // A drill does not use the budget, which a real outage may need.
                 let automatic = switchover.kind == Kind::Automatic && switchover.drill.is_none();
                 let id = begin_switchover(ledger, entry, switchover);
-                if automatic && ledger.ruleset() < ARBITER_SINCE {
+                if automatic && !ledger.has(Ruleset::V14) {
                     note_automatic(ledger, &group);
                 }
                 if automatic && routes_too && ledger.tenure(&group).is_none() {

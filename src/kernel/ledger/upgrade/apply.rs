@@ -5,11 +5,12 @@ use biplane_model::reasons;
 use super::command::UpgradeCommand;
 use crate::ledger::round::apply::leave_closed_rounds;
 use crate::ledger::state::{Entry, Ledger};
-use crate::ledger::{ARBITER_SINCE, EventKind, Outcome, RefusalReason};
+use crate::ledger::{EventKind, Outcome, RefusalReason, Ruleset};
 
 pub(crate) fn raise_ruleset(ledger: &mut Ledger, entry: &Entry, ruleset: u32) {
     // The lease table gains the orders for processes, and agents get a table only with a new revision.
-    if ledger.ruleset < ruleset && ruleset >= ARBITER_SINCE && !ledger.tenures().is_empty() {
+    if ledger.ruleset < ruleset && ruleset >= Ruleset::V14.number() && !ledger.tenures().is_empty()
+    {
         ledger.routing.revise(entry.index);
     }
     ledger.ruleset = ledger.ruleset.max(ruleset);

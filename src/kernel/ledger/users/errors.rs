@@ -15,7 +15,7 @@ use crate::experiment::{
     Observation, Proof, Results, judge, judge_further, refutes, refutes_further,
 };
 use crate::ledger::state::{Entry, Ledger};
-use crate::ledger::{Applied, EventKind, Evidence, SERVED_SINCE, limits};
+use crate::ledger::{Applied, EventKind, Evidence, Ruleset, limits};
 use crate::policy::PlaneSum;
 use crate::served::Share;
 use crate::shift::{Compared, Shift};
@@ -141,7 +141,7 @@ impl Ledger {
         let applies = gateways.values().all(|it| it.plane == *plane && it.epoch == epoch);
         // Old samples must not keep users away from the only plane that is left.
         let other_is_up = self.sum(group, other, Evidence::Reports).down == 0;
-        let context = context.filter(|_| self.ruleset() >= SERVED_SINCE);
+        let context = context.filter(|_| self.has(Ruleset::V13));
         let further = || {
             let ErrorContext { checks, only_writes_fail, .. } = context?;
             judge_further(gateways, checks, *only_writes_fail, max_errors)
@@ -272,7 +272,7 @@ pub(crate) fn users_fail(
         entry.applied.push(Applied::Users(group.clone()));
     }
     let until = ledger.time + limits::USER_ERRORS_LAST;
-    let context = context.filter(|_| ledger.ruleset() >= SERVED_SINCE).map(|it| ErrorContext {
+    let context = context.filter(|_| ledger.has(Ruleset::V13)).map(|it| ErrorContext {
         // The obstacles depend on the group's facts, so those cannot look them up in turn.
         allows_steps: (it.allows_steps || ledger.had_steps(group))
             && ledger.can_try_in_steps(group),

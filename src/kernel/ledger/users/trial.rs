@@ -23,7 +23,7 @@ use crate::ledger::shift::relief::{ReliefSteps, begin_relief};
 use crate::ledger::state::{Entry, Ledger};
 use crate::ledger::switchover::apply::begin_switchover;
 use crate::ledger::switchover::budget::note_trial_time;
-use crate::ledger::{ARBITER_SINCE, Applied, AskState, FAILBACK, SERVED_SINCE, limits};
+use crate::ledger::{Applied, AskState, FAILBACK, Ruleset, limits};
 use crate::policy::PlaneSum;
 use crate::served::{Share, Worse};
 use crate::shift::{
@@ -143,7 +143,7 @@ impl Ledger {
         let state = self.groups().get(group)?;
         let trial = state.trial.as_deref()?;
         let setback = trial.setback.as_ref()?;
-        let has_lapsed = if self.ruleset() >= ARBITER_SINCE {
+        let has_lapsed = if self.has(Ruleset::V14) {
             self.time >= setback.at.at + limits::SETBACK_KEPT
         } else {
             self.has_lapsed_in_ruleset_13(group, trial, setback)?
@@ -178,7 +178,7 @@ impl Ledger {
     pub(crate) fn against_trial(&self, group: &GroupName, failing: Share) -> Option<Reason> {
         let (trial, setback) = self.standing_setback(group)?;
         let (pause, at) = (trial.pause(setback), setback.at);
-        if self.ruleset() < ARBITER_SINCE {
+        if !self.has(Ruleset::V14) {
             let blocks =
                 !pause.is_zero() && !failing.is_clearly_above(2 * trial.plane_before.ppm());
             return blocks.then(|| reasons::trial_not_repeated(&trial.to, &at.wall, &setback.why));
@@ -197,7 +197,7 @@ impl Ledger {
 
     /// Returns the number of trials that have failed in a row. The next one then begins with few users.
     pub(super) fn failed_trials(&self, group: &GroupName) -> u8 {
-        match self.standing_setback(group).filter(|_| self.ruleset() >= ARBITER_SINCE) {
+        match self.standing_setback(group).filter(|_| self.has(Ruleset::V14)) {
             Some((trial, setback)) => {
                 trial.repeats.saturating_add((!trial.pause(setback).is_zero()).into())
             }
@@ -231,7 +231,7 @@ impl Ledger {
 
     /// Returns whether a failover from a plane in this state would be a trial.
     pub(in crate::ledger) fn is_trial_from(&self, source: &PlaneSum) -> bool {
-        self.ruleset() >= SERVED_SINCE
+        self.has(Ruleset::V13)
             && source.users_fail.is_some()
             && source.down == 0
             && !source.no_way_in
@@ -324,8 +324,7 @@ fn begin_steps(
 /// Records a shift away from a slow plane as a trial.
 pub(crate) fn note_relief_start(ledger: &mut Ledger, id: ShiftId) {
     let shift = ledger.shifts().kept.get(&id).cloned();
-    let Some(shift) = shift.filter(|it| ledger.ruleset() >= SERVED_SINCE && it.ended.is_none())
-    else {
+    let Some(shift) = shift.filter(|it| ledger.has(Ruleset::V13) && it.ended.is_none()) else {
         return;
     };
     let trial = Trial {
@@ -409,7 +408,7 @@ pub(crate) fn trial_failed(
     };
     let Trial { from, to, plane_before, users_before, setback, .. } = trial.clone();
     let before = if is_worse { users_before } else { plane_before };
-    let counts = match evidence.filter(|_| ledger.ruleset() >= ARBITER_SINCE) {
+    let counts = match evidence.filter(|_| ledger.has(Ruleset::V14)) {
         Some(worse) => worse.reason(&to, &from),
         None => reasons::trial_compared(&after.failed, &after.requests, &to, &before.ppm(), &from),
     };

@@ -72,26 +72,3 @@ fn ruleset_is_raised_only_when_every_member_supports_it() {
     trio.run(Duration::from_secs(10));
     assert_eq!(trio.view(1).routes[&group("shop")].plane, plane("west"));
 }
-
-#[test]
-fn reasons_are_sent_as_sentences_until_every_member_knows_ruleset_9() {
-    let outcomes = [8, 9].map(|oldest| {
-        let mut trio = Trio::of_version(settings::cluster(Mode::Auto), oldest);
-        trio.run(Duration::from_secs(10));
-        trio.set_plane("east", false);
-        trio.run(Duration::from_secs(20));
-        let node = &trio.nodes[&MemberId(1)];
-        assert_eq!(node.controller.ledger().ruleset(), oldest);
-        let structured = |bytes: &[u8]| String::from_utf8_lossy(bytes).contains("\"fields\":");
-        assert_eq!(
-            trio.disks[&MemberId(1)].entries.iter().any(|entry| structured(&entry.data)),
-            oldest == 9
-        );
-        assert_eq!(structured(&node.controller.ledger().to_bytes()), oldest == 9);
-        let record = trio.view(1).switchovers().next().expect("a failover");
-        let kind = record.reasons.get("outcome").and_then(|it| it.kind());
-        assert_eq!(kind, (oldest == 9).then_some("verified"));
-        (record.reasons.legacy("outcome", &record.outcome), record.epoch, record.to)
-    });
-    assert_eq!(outcomes[0], outcomes[1]);
-}

@@ -1,7 +1,7 @@
 //! Tests of cluster time with three controllers whose wall clocks jump.
 
 use biplane_kernel::drill::DrillKind;
-use biplane_kernel::ledger::{AlarmKind, FreezeWindow, Ledger, MAJORITY_TIME_SINCE};
+use biplane_kernel::ledger::{AlarmKind, FreezeWindow, Ledger};
 use biplane_kernel::schedule::ScheduleSpec;
 use biplane_model::{FreezeName, Verdict};
 
@@ -130,21 +130,4 @@ fn idle_time_and_new_leader_do_not_undo_setting_time_back() {
     trio.run(secs(10));
     assert_eq!(log_offset(&mut trio), 0);
     assert!(!logged(&trio, "time_returned"));
-}
-
-#[test]
-fn time_that_jumped_under_older_ruleset_is_alarm_until_upgrade() {
-    let mut trio = Trio::of_version(settings::cluster(Mode::Auto), MAJORITY_TIME_SINCE - 1);
-    trio.run(secs(2));
-    trio.run_until("the configuration", Trio::configured);
-    set_clocks(&mut trio, &ALL, JUMP_MS);
-    assert!(log_offset(&mut trio) > 0);
-    set_clocks(&mut trio, &ALL, 0);
-    trio.run_until("an alarm", |t| clock_alarms(t) == ["cluster time"]);
-    let alarm = ledger(&trio).alarms_kept().of_kind(AlarmKind::Clock).next().unwrap();
-    assert_eq!(alarm.condition.text.kind(), None, "an older controller can show only plain text");
-    upgrades::run_version(&mut trio, &[1, 2, 3], MAJORITY_TIME_SINCE, Raise::AtOnce);
-    set_clocks(&mut trio, &ALL, 0);
-    trio.run(secs(50));
-    assert_eq!((log_offset(&mut trio), clock_alarms(&trio)), (0, Vec::new()));
 }

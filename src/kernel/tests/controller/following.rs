@@ -4,15 +4,15 @@
 //! `Following` is the state machine that decides what a DNS server serves while its controller may
 //! be stale. A *name table* holds the routes behind all DNS names.
 
-use biplane_kernel::ledger::{AlarmKind, WATCHED_SINCE};
+use biplane_kernel::ledger::AlarmKind;
 use biplane_kernel::zone::{Zone, ZoneSettings};
 
 use super::*;
 
-/// Returns a trio on a ruleset that watches DNS servers, with its leader and another controller.
+/// Returns a trio, with its leader and another controller.
 fn trio() -> (Trio, MemberId, MemberId) {
     let mut trio = Trio::steady(Mode::Auto);
-    trio.run_until("the newest rules", |t| t.view(1).ledger.ruleset() >= WATCHED_SINCE);
+    trio.run_until("the configuration", Trio::configured);
     let leader = trio.leader().expect("a steady trio has one");
     let other = (1..=3).map(MemberId).find(|id| *id != leader).expect("two others");
     (trio, leader, other)

@@ -1,6 +1,6 @@
 //! Tests of alarm delivery, with receivers that accept, refuse or delay messages.
 
-use biplane_kernel::ledger::{ARBITER_SINCE, AlarmKind, Format, Notify, NotifyKind, RULESET};
+use biplane_kernel::ledger::{AlarmKind, Format, Notify, NotifyKind};
 use biplane_model::NotifyName;
 
 use super::*;
@@ -10,11 +10,10 @@ type ReceiverResponse = Result<ReceiptOutcome, String>;
 /// Returns a cluster that notifies the receiver `pager`, whose responses `answer` computes. `alive`
 /// is the heartbeat interval in seconds, or 0 for none.
 fn with_receiver(format: Option<Format>, alive: u64, answer: fn(&str) -> ReceiverResponse) -> Trio {
-    with_webhook(RULESET, "http://192.0.2.1/", format, alive, answer)
+    with_webhook("http://192.0.2.1/", format, alive, answer)
 }
 
 fn with_webhook(
-    ruleset: u32,
     url: &str,
     format: Option<Format>,
     alive: u64,
@@ -39,12 +38,11 @@ fn with_webhook(
             audience: Default::default(),
         },
     );
-    let mut trio = Trio::of_version(cluster, ruleset);
+    let mut trio = Trio::of(cluster);
     trio.pager.receiver = answer;
     trio.run_until("both planes up", |t| {
         t.configured() && t.view(1).status(t.now).groups.iter().all(|g| g.decision == "stay")
     });
-    // Wait until the newest ruleset is active.
     trio.run(Duration::from_secs(10));
     trio
 }
@@ -217,14 +215,11 @@ fn open_alarms_are_repeated_to_alertmanager_until_cleared() {
 
 #[test]
 fn notices_beyond_batch_limit_follow_in_next_message() {
-    let mut trio = with_chat_of_single_alarms(Format::Slack, |_| Ok(ReceiptOutcome::Told));
-    let epoch = trio.view(1).routes[&group("shop")].epoch;
+    let mut trio = with_receiver(Some(Format::Slack), 0, |_| Ok(ReceiptOutcome::Told));
     let most = limits::NOTICES_TOGETHER;
-    for number in 0..=most {
-        trio.other_gateway_says(&format!("edge-{number}"), epoch);
-    }
+    raise_unrelated_pages(&mut trio, most + 1);
     trio.run(limits::GATEWAY_LOST + Duration::from_secs(10));
-    let count = |body: &String| body.matches(r#""kind":"gateway-lost""#).count();
+    let count = |body: &String| body.matches(r#""kind":"ahead""#).count();
     let mut sizes: Vec<usize> = trio.pager.told.borrow().iter().map(count).collect();
     sizes.retain(|size| *size > 0);
     assert_eq!(sizes, [most, 1]);
@@ -232,26 +227,16 @@ fn notices_beyond_batch_limit_follow_in_next_message() {
 
 #[test]
 fn refused_batch_is_resent_one_notice_at_a_time() {
-    let mut trio = with_chat_of_single_alarms(Format::Slack, |body| {
+    let mut trio = with_receiver(Some(Format::Slack), 0, |body| {
         if body.contains("edge-3 ") {
             return Ok(ReceiptOutcome::Refused("status 400: bad".to_owned()));
         }
         Ok(ReceiptOutcome::Told)
     });
-    let epoch = trio.view(1).routes[&group("shop")].epoch;
-    for number in 0..10 {
-        trio.other_gateway_says(&format!("edge-{number}"), epoch);
-    }
+    raise_unrelated_pages(&mut trio, 10);
     trio.run(limits::GATEWAY_LOST + Duration::from_secs(10));
-    assert_eq!(taken(&trio, r#""kind":"gateway-lost""#), 9);
+    assert_eq!(taken(&trio, r#""kind":"ahead""#), 9);
     assert!(alarm(&trio, AlarmKind::Notify).is_some_and(|text| text.contains("edge-3")));
-}
-
-/// Later rulesets make one incident of many lost gateways, which then no longer fill a chat's queue.
-const WITHOUT_INCIDENTS: u32 = ARBITER_SINCE - 1;
-
-fn with_chat_of_single_alarms(format: Format, answer: fn(&str) -> ReceiverResponse) -> Trio {
-    with_webhook(WITHOUT_INCIDENTS, "http://192.0.2.1/", Some(format), 0, answer)
 }
 
 #[test]
@@ -270,9 +255,18 @@ fn lose_gateways(trio: &mut Trio, count: usize) {
     }
 }
 
+/// Raises the alarm `ahead` for `count` gateways. Unlike lost gateways, they make no incident, so each is a notice.
+fn raise_unrelated_pages(trio: &mut Trio, count: usize) {
+    // The cluster does not raise its own epoch that far, so the alarms stay.
+    let epoch = "1000000.1".parse().expect("an epoch");
+    for number in 0..count {
+        trio.other_gateway_says(&format!("edge-{number}"), epoch);
+    }
+}
+
 fn assert_each_gateway_was_reported_once(trio: &Trio, count: usize) {
     for number in 0..count {
-        let words = format!(r#""kind":"gateway-lost","subject":"edge-{number}""#);
+        let words = format!(r#""kind":"ahead","subject":"edge-{number}""#);
         assert_eq!(taken(trio, &words), 1, "edge-{number}");
     }
 }
@@ -286,10 +280,8 @@ fn alarm_storm_stays_within_the_rate_limit_of_each_chat() {
     for (format, alarms, seconds, allowed) in
         [(Format::Wecom, STORM, 60, 20), (Format::Feishu, STORM, 1, 5), (card, 26, 300, 25)]
     {
-        let mut trio = with_webhook(WITHOUT_INCIDENTS, workflow, Some(format), 0, |_| {
-            Ok(ReceiptOutcome::Told)
-        });
-        lose_gateways(&mut trio, alarms);
+        let mut trio = with_webhook(workflow, Some(format), 0, |_| Ok(ReceiptOutcome::Told));
+        raise_unrelated_pages(&mut trio, alarms);
         let mut sent = vec![0];
         for _ in 0..600 {
             trio.run(Duration::from_secs(1));
@@ -306,8 +298,8 @@ fn long_rate_limit_of_a_chat_skips_no_notice() {
     let busy = |_: &str| Ok(ReceiptOutcome::Busy { why: "410100".to_owned(), after_ms: Some(1) });
     // The oldest notice is set aside at every second attempt, so try both.
     for lasts in [60, 66] {
-        let mut trio = with_chat_of_single_alarms(Format::Dingtalk, busy);
-        lose_gateways(&mut trio, 3);
+        let mut trio = with_receiver(Some(Format::Dingtalk), 0, busy);
+        raise_unrelated_pages(&mut trio, 3);
         trio.run(limits::GATEWAY_LOST + Duration::from_secs(lasts));
         assert!(alarm(&trio, AlarmKind::Notify).is_some());
         trio.pager.receiver = |_| Ok(ReceiptOutcome::Told);

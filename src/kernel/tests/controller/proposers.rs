@@ -1,32 +1,11 @@
 //! Tests of requests from clients with the proposer role, through a follower and the leader. Such a
 //! client may only read, and request approval of a planned switchover (a proposal).
 
-use biplane_kernel::ledger::{PROPOSER_SINCE, TokenChange};
-use biplane_model::{AccessRole, PrincipalName};
-
 use super::*;
 
 fn proposal(to: &str) -> Action {
     let planned = switch("shop", Some(to), SwitchKind::Planned);
     Action::Switch(SwitchRequest { proposed: true, proposer: true, ..planned })
-}
-
-#[test]
-fn proposer_role_is_refused_until_all_members_support_it() {
-    let mut trio = Trio::of_version(settings::cluster(Mode::Auto), PROPOSER_SINCE - 1);
-    trio.run_until("the older ruleset", |trio| {
-        trio.views().filter(|view| view.ledger.ruleset() == PROPOSER_SINCE - 1).count() == 3
-    });
-    let role = AccessRole::Proposer;
-    let hash = "ab".repeat(32);
-    let change =
-        TokenChange::Create { role, groups: [].into(), teams: [].into(), hash, expires: None };
-    let create = Action::Token { name: PrincipalName::new("bot").unwrap(), change };
-    for action in [create, proposal("west")] {
-        let Response::Refused(refusal) = trio.ask_action(1, action) else { panic!("accepted") };
-        assert!(refusal.why.to_string().contains("needs ruleset 11"), "{refusal:?}");
-        assert!(refusal.next.contains("biplane upgrade finish"), "{refusal:?}");
-    }
 }
 
 #[test]

@@ -1,6 +1,7 @@
-//! Tests of delayed ruleset activation (a raise), after a set time or by an operator.
+//! Tests of when a ruleset is put in force (raised): at once, after a set time or by an operator.
 
-use biplane_kernel::ledger::RULESET;
+use biplane_kernel::consensus::LogEntry;
+use biplane_kernel::ledger::{AlarmKind, Command, Envelope, FORMAT, PREVIOUS_RULESET, RULESET};
 use biplane_model::MemberName;
 
 use super::*;
@@ -8,7 +9,7 @@ use super::*;
 const NEXT: u32 = RULESET + 1;
 const WAIT: Duration = Duration::from_secs(20);
 
-pub(super) fn run_version(trio: &mut Trio, ids: &[u64], ruleset: u32, raise: Raise) {
+fn run_version(trio: &mut Trio, ids: &[u64], ruleset: u32, raise: Raise) {
     for id in ids {
         trio.set_version(*id, ruleset, raise);
     }
@@ -76,4 +77,105 @@ fn finishing_upgrade_requires_every_member_upgraded_or_lost() {
     trio.run(Duration::from_secs(1));
     let events = Arc::clone(trio.view(1).ledger.events());
     assert!(events.kept.iter().any(|event| event.text.to_string().contains("without the lost")));
+}
+
+fn is_on_west_with_alarm(trio: &Trio) -> bool {
+    let has_alarm =
+        |view: &View| view.ledger.alarms_kept().of_kind(AlarmKind::Failover).count() > 0;
+    trio.all_on("west") && trio.views().all(|view| has_alarm(&view))
+}
+
+/// Returns stopped controllers whose whole state is a log under `ruleset`.
+fn stopped_under(ruleset: u32) -> Trio {
+    let mut trio = Trio::new(Mode::Auto);
+    let configure = Command::Configure(Box::new(trio.cluster.as_ref().clone()));
+    let entries = Vec::from_iter((1..).zip([Command::Raise { ruleset }, configure]).map(
+        |(index, command)| {
+            let (at, wall) = Default::default();
+            let envelope =
+                Envelope { format: FORMAT, at, wall, by: MemberId(1), commands: vec![command] };
+            LogEntry {
+                index,
+                term: 1,
+                kind: 0,
+                data: envelope.encode().into(),
+                context: Default::default(),
+            }
+        },
+    ));
+    for id in (1..=3).map(MemberId) {
+        trio.kill(id);
+        let disk = trio.disks.get_mut(&id).expect("a disk");
+        (disk.hard_state.term, disk.hard_state.commit) = (1, 2);
+        disk.entries = entries.clone();
+    }
+    trio
+}
+
+fn snapshot_ruleset(trio: &Trio, id: u64) -> Option<u32> {
+    let snapshot = trio.disks[&MemberId(id)].snapshot.as_ref()?;
+    Some(Ledger::from_bytes(&snapshot.data).expect("a state").ruleset())
+}
+
+#[test]
+fn new_cluster_fails_over_under_the_newest_rules_without_its_third_controller() {
+    let mut trio = Trio::new(Mode::Auto);
+    trio.kill(MemberId(3));
+    trio.run(Duration::from_secs(10));
+    assert_eq!(in_force(&trio), RULESET);
+    trio.set_plane("east", false);
+    trio.run_until("a failover with its alarm", is_on_west_with_alarm);
+}
+
+#[test]
+fn old_store_is_raised_before_anything_else_is_logged() {
+    for ruleset in [1, 7, 9, 11, 12, 13] {
+        let mut trio = stopped_under(ruleset);
+        trio.set_plane("east", false);
+        for id in [1, 2] {
+            trio.restart(MemberId(id));
+        }
+        trio.run_until("a failover with its alarm", is_on_west_with_alarm);
+        let new =
+            trio.disks[&MemberId(1)].entries.iter().find(|it| it.index > 2 && !it.data.is_empty());
+        let (first, _) = Envelope::decode(&new.expect("an entry").data).expect("an envelope");
+        assert_eq!(first.commands, [Command::Raise { ruleset: PREVIOUS_RULESET }], "{ruleset}");
+        // The third controller may still have the previous release.
+        assert_eq!(in_force(&trio), PREVIOUS_RULESET);
+        assert_eq!(snapshot_ruleset(&trio, 2), Some(PREVIOUS_RULESET));
+    }
+}
+
+#[test]
+fn each_raise_and_clean_stop_writes_a_snapshot() {
+    let mut trio = Trio::steady(Mode::Auto);
+    assert_eq!(snapshot_ruleset(&trio, 1), Some(RULESET));
+    run_version(&mut trio, &[1, 2, 3], NEXT, Raise::AtOnce);
+    assert_eq!([1, 2, 3].map(|id| snapshot_ruleset(&trio, id)), [Some(NEXT); 3]);
+    trio.set_plane("west", false);
+    trio.run(Duration::from_secs(10));
+    for id in (1..=3).map(MemberId) {
+        let applied = trio.nodes[&id].controller.ledger().index();
+        assert!(trio.disks[&id].floor().0 < applied);
+        trio.inputs.push_back((id, Input::Stopping));
+        trio.run(Duration::from_millis(1));
+        assert!(trio.disks[&id].floor().0 >= applied);
+    }
+}
+
+#[test]
+fn controller_of_a_version_before_the_previous_is_refused_until_it_is_upgraded() {
+    let mut trio = Trio::steady(Mode::Auto);
+    let old = (2..=3).find(|id| trio.leader() != Some(MemberId(*id))).expect("a follower");
+    run_version(&mut trio, &[old], PREVIOUS_RULESET - 1, Raise::AtOnce);
+    assert!(warnings(&trio).contains("runs a version before 0.4.0"), "{}", warnings(&trio));
+    assert!(warnings(&trio).contains("or stop all controllers"), "{}", warnings(&trio));
+    trio.set_plane("east", false);
+    trio.run(Duration::from_secs(20));
+    assert_eq!(trio.view(1).routes[&group("shop")].plane, plane("west"));
+    assert!(!trio.view(old).in_quorum, "it must know that its routes may be old");
+    trio.kill(MemberId(old));
+    trio.restart(MemberId(old));
+    trio.run_until("it to follow", |trio| trio.all_on("west"));
+    assert!(!warnings(&trio).contains("0.4.0"), "{}", warnings(&trio));
 }

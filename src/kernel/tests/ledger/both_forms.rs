@@ -42,14 +42,14 @@ impl BothForms {
             return;
         }
         let entry = String::from_utf8_lossy(bytes);
-        let entry = (REASONS_SINCE..=RULESET).fold(entry.into_owned(), |entry, newer| {
+        let entry = (9..=RULESET).fold(entry.into_owned(), |entry, newer| {
             entry.replace(&format!(r#""ruleset":{newer}"#), r#""ruleset":8"#)
         });
         let commands = read_json(entry.as_bytes()).unwrap_or_default();
         strings(&commands, &mut |text| _ = self.given.insert(text.to_owned()));
-        let mut just_raised = testing::copy_under(&self.legacy, REASONS_SINCE);
-        self.legacy = testing::copy_under(&self.legacy, REASONS_SINCE - 1);
-        self.structured = testing::copy_under(&self.structured, REASONS_SINCE);
+        let mut just_raised = testing::copy_under(&self.legacy, 9);
+        self.legacy = testing::copy_under(&self.legacy, 8);
+        self.structured = testing::copy_under(&self.structured, 9);
         let [legacy, structured, just_raised] =
             [&mut self.legacy, &mut self.structured, &mut just_raised].map(|ledger| {
                 let changes = ledger.apply(index, term, entry.as_bytes()).len();

@@ -1,6 +1,6 @@
 //! Tests of freeze windows, and of switchovers that need two operators.
 
-use biplane_kernel::ledger::{CALENDAR, FreezeWindow, KINDS_SINCE, MONTHS_SINCE};
+use biplane_kernel::ledger::{CALENDAR, FreezeWindow};
 use biplane_kernel::schedule::ScheduleSpec;
 use biplane_model::FreezeName;
 
@@ -23,7 +23,7 @@ fn guarded() -> TestLedger {
     cluster.freezes.insert(release(), window);
     cluster.groups.get_mut(&group("shop")).unwrap().two_persons = true;
     let mut book = TestLedger::with(cluster);
-    book.log(vec![Command::Raise { ruleset: KINDS_SINCE }]);
+    book.log(vec![Command::Raise { ruleset: 6 }]);
     book.all_report("web=uu imap=uu");
     book
 }
@@ -225,7 +225,7 @@ fn group_added_during_a_window_for_all_groups_is_frozen() {
         cluster.freezes.insert(release(), FreezeWindow { when, lasts: secs(3_600), groups });
         let mail = cluster.groups.remove(&group("mail")).expect("it is there");
         let mut book = TestLedger::with(cluster.clone());
-        book.log(vec![Command::Raise { ruleset: MONTHS_SINCE }]);
+        book.log(vec![Command::Raise { ruleset: 7 }]);
         let window = window_command(&book, 1_800);
         book.log(vec![window]);
         cluster.groups.insert(group("mail"), mail);
@@ -259,7 +259,7 @@ fn group_thawed_during_a_window_stays_thawed_when_it_is_renamed() {
 
 #[test]
 fn operators_freeze_outlasts_the_removal_of_a_longer_window() {
-    let older = SAFE_CHANGES_SINCE - 1;
+    let older = 11;
     for (ruleset, window_first, waited, stays) in [
         (RULESET, false, 10, true),
         (RULESET, true, 10, true),

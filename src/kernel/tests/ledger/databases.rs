@@ -82,7 +82,7 @@ fn forked(transactions: Option<u64>) -> DatabaseReport {
 impl TestLedger {
     fn unadopted(rejoin: Rejoin) -> Self {
         let mut book = Self::empty();
-        book.log(vec![Command::Raise { ruleset: DATABASES_SINCE }]);
+        book.log(vec![Command::Raise { ruleset: 12 }]);
         book.log(vec![Command::Configure(Box::new(with_database(rejoin)))]);
         for at in ["east", "west"] {
             book.register(&holder(at, 1), at, "shop");
@@ -101,7 +101,7 @@ impl TestLedger {
     /// Like `replicating`, under the ruleset that has concerns and orders.
     fn with_concerns() -> Self {
         let mut book = Self::replicating(Rejoin::Ask);
-        book.log(vec![Command::Raise { ruleset: CONCERNS_SINCE }]);
+        book.log(vec![Command::Raise { ruleset: 13 }]);
         book
     }
 

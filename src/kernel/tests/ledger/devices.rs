@@ -56,7 +56,7 @@ impl TestLedger {
         let after = secs(1);
         cluster.devices.insert(rack(), Device { hosts, groups, timeout, after });
         let mut book = Self::empty();
-        book.log(vec![Command::Raise { ruleset: LEASES_SINCE }]);
+        book.log(vec![Command::Raise { ruleset: 4 }]);
         book.log(vec![Command::Configure(Box::new(cluster))]);
         book.register(&holder("agent-e", 1), "east", "shop");
         book.register(&holder("agent-w", 2), "west", "shop");

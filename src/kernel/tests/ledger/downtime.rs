@@ -28,7 +28,7 @@ fn seconds(book: &TestLedger, idle: u64) -> (u64, u64) {
 
 #[test]
 fn without_failover_an_outage_lasts_until_the_failed_plane_is_healthy() {
-    let mut book = under(INSIGHT_SINCE);
+    let mut book = under(11);
     book.all_report("web=du");
     assert_eq!(seconds(&book, 2), (2, 2), "both times run");
     outage(&mut book, "web=du", "west", 5);
@@ -48,7 +48,7 @@ fn without_failover_an_outage_lasts_until_the_failed_plane_is_healthy() {
 
 #[test]
 fn outage_in_which_group_stays_adds_equally_to_both_downtime_totals() {
-    let mut book = under(INSIGHT_SINCE);
+    let mut book = under(11);
     book.all_report("web=dd");
     book.pass(secs(90));
     book.all_report("web=uu");
@@ -57,7 +57,7 @@ fn outage_in_which_group_stays_adds_equally_to_both_downtime_totals() {
 
 #[test]
 fn failure_of_second_plane_adds_only_to_actual_downtime() {
-    let mut book = under(INSIGHT_SINCE);
+    let mut book = under(11);
     book.all_report("web=du");
     outage(&mut book, "web=du", "west", 5);
     book.pass(secs(15));
@@ -71,7 +71,7 @@ fn failure_of_second_plane_adds_only_to_actual_downtime() {
 
 #[test]
 fn stale_healthy_reports_do_not_end_downtime_of_plane_voted_down() {
-    let mut book = under(INSIGHT_SINCE);
+    let mut book = under(11);
     let round = book.ask("shop");
     book.all_vote(round, "web=du");
     book.decide(round, "shop", "west");
@@ -83,12 +83,12 @@ fn stale_healthy_reports_do_not_end_downtime_of_plane_voted_down() {
 
 #[test]
 fn older_rulesets_store_no_outage_time() {
-    let mut book = under(INSIGHT_SINCE - 1);
+    let mut book = under(10);
     book.all_report("web=du");
     let stored = String::from_utf8(book.ledger.to_bytes()).expect("JSON");
     assert!(!stored.contains("downtime") && !stored.contains("_failover"), "{stored}");
     // An outage that began before the upgrade counts in neither sum.
-    book.log(vec![Command::Raise { ruleset: INSIGHT_SINCE }]);
+    book.log(vec![Command::Raise { ruleset: 11 }]);
     outage(&mut book, "web=du", "west", 5);
     book.all_report("web=uu");
     let month = month(&book, 0);
@@ -114,7 +114,7 @@ fn stuck(ruleset: u32) -> (TestLedger, SwitchoverId) {
 
 #[test]
 fn stuck_failover_does_not_count_as_recovery() {
-    let (mut book, id) = stuck(INSIGHT_SINCE);
+    let (mut book, id) = stuck(11);
     assert_eq!((month(&book, 0).recovered_in_time, month(&book, 0).longest_ms), (0, None));
     book.pass(secs(690));
     book.advance(id, Event::RetryVerifying);
@@ -122,13 +122,13 @@ fn stuck_failover_does_not_count_as_recovery() {
     assert_eq!((month(&book, 0).recovered_in_time, month(&book, 0).longest_ms), (0, Some(700_000)));
     assert_eq!(seconds(&book, 0).0, 700);
     // Older versions count a stuck failover as a recovery, so the older ruleset must too.
-    let (book, _) = stuck(INSIGHT_SINCE - 1);
+    let (book, _) = stuck(10);
     assert_eq!((month(&book, 0).recovered_in_time, month(&book, 0).longest_ms), (1, Some(10_000)));
 }
 
 #[test]
 fn outage_with_stuck_failover_ends_when_both_planes_are_healthy() {
-    let (mut book, _) = stuck(INSIGHT_SINCE);
+    let (mut book, _) = stuck(11);
     book.pass(secs(50));
     book.all_report("web=uu");
     assert_eq!((month(&book, 0).recovered_in_time, seconds(&book, 9)), (1, (60, 60)));

@@ -16,7 +16,7 @@ impl TestLedger {
     /// Returns a ledger whose ruleset supports drills and whose planes are both healthy.
     pub(super) fn practising() -> Self {
         let mut book = Self::with(cluster());
-        book.log(vec![Command::Raise { ruleset: DRILLS_SINCE }]);
+        book.log(vec![Command::Raise { ruleset: 5 }]);
         book.all_report("web=uu imap=uu");
         book
     }
@@ -149,7 +149,7 @@ fn concurrent_drills_are_limited_per_group_and_in_total() {
         cluster.groups.insert(group(name), settings(&[name]));
     }
     let mut book = TestLedger::with(cluster);
-    book.log(vec![Command::Raise { ruleset: DRILLS_SINCE }]);
+    book.log(vec![Command::Raise { ruleset: 5 }]);
     let output: Vec<String> = names.iter().map(|name| format!("{name}=uu")).collect();
     book.all_report(&output.join(" "));
     for (count, name) in names.iter().enumerate() {
@@ -208,7 +208,7 @@ fn drill_returns_early_if_group_is_unhealthy_on_target() {
 #[test]
 fn drill_in_ask_mode_returns_unhealthy_group_without_approval() {
     let mut book = TestLedger::with(asking());
-    book.log(vec![Command::Raise { ruleset: DRILLS_SINCE }]);
+    book.log(vec![Command::Raise { ruleset: 5 }]);
     book.all_report("web=uu imap=uu");
     let id = book.start(DrillKind::Switch, "shop");
     book.carry_out("web=uu");
@@ -251,7 +251,7 @@ fn undone_or_aborted_drill_return_is_not_retried() {
 fn real_outage_after_outage_drill_gets_new_approval_request() {
     for denied in [false, true] {
         let mut book = TestLedger::with(asking());
-        book.log(vec![Command::Raise { ruleset: DRILLS_SINCE }]);
+        book.log(vec![Command::Raise { ruleset: 5 }]);
         book.all_report("web=uu imap=uu");
         let id = book.start(DrillKind::Outage, "shop");
         let request_approval = |book: &mut TestLedger, output: &str| {
@@ -385,9 +385,9 @@ fn failover_needs_approval_unless_drill_requirement_is_met() {
     for group in is_drilled.groups.values_mut() {
         group.policy.license = Some(requirement);
     }
-    assert_eq!(is_drilled.needs_ruleset(), DRILLS_SINCE);
+    assert_eq!(is_drilled.needs_ruleset(), 5);
     let mut book = TestLedger::with(is_drilled);
-    book.log(vec![Command::Raise { ruleset: DRILLS_SINCE }]);
+    book.log(vec![Command::Raise { ruleset: 5 }]);
     book.all_report("web=uu imap=uu");
     let decision = |book: &mut TestLedger| {
         let round = book.ask("shop");

@@ -1,7 +1,6 @@
 //! Tests of evacuations: all groups leave a plane, a limited number at a time, and the result for
 //! each group is recorded.
 
-use biplane_kernel::ledger::MONTHS_SINCE;
 use biplane_kernel::shift::StepComparisonResult;
 use biplane_model::EvacuationId;
 
@@ -145,7 +144,7 @@ fn evacuation_concurrency_and_history_are_bounded() {
         cluster.groups.insert(group(name), settings(&[name]));
     }
     let mut book = TestLedger::with(cluster);
-    book.log(vec![Command::Raise { ruleset: DRILLS_SINCE }]);
+    book.log(vec![Command::Raise { ruleset: 5 }]);
     let first = evacuate(&mut book, u32::MAX);
     assert_eq!(evacuation_of(&book, first).moving.len(), 500);
     let mut book = TestLedger::practising();
@@ -182,7 +181,7 @@ pub(super) fn story_of_evacuations(mut each: impl FnMut(&str, Vec<u8>)) {
 fn evacuation_moves_shifted_users_back_unless_group_is_frozen() {
     for frozen in [false, true] {
         let mut book = TestLedger::practising();
-        book.log(vec![Command::Raise { ruleset: MONTHS_SINCE }]);
+        book.log(vec![Command::Raise { ruleset: 7 }]);
         let Outcome::Shift(shift) = ({
             let command = book.shift_command("shop");
             book.settle(Command::Shift(command))

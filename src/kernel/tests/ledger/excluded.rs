@@ -10,7 +10,7 @@ fn restart_west_twice(book: &mut TestLedger) {
 
 #[test]
 fn restarts_on_excluded_plane_do_not_count_as_flapping_from_ruleset_12() {
-    for (ruleset, flaps) in [(OPERATIONS_SINCE - 1, true), (OPERATIONS_SINCE, false)] {
+    for (ruleset, flaps) in [(11, true), (12, false)] {
         let mut book = TestLedger::new();
         book.log(vec![Command::Raise { ruleset }]);
         let [exclude, allow] = [true, false].map(|on| book.drain("west", on));
@@ -27,7 +27,7 @@ fn restarts_on_excluded_plane_do_not_count_as_flapping_from_ruleset_12() {
 fn other_plane_still_flaps_during_exclusion() {
     let mut book = TestLedger::new();
     let exclude = book.drain("east", true);
-    book.log(vec![Command::Raise { ruleset: OPERATIONS_SINCE }]);
+    book.log(vec![Command::Raise { ruleset: 12 }]);
     book.log(vec![exclude]);
     restart_west_twice(&mut book);
     assert!(book.ledger.unstable(&group("shop"), &plane("west")));

@@ -1,6 +1,6 @@
 //! Tests of automatic failback after a failover.
 
-use biplane_kernel::ledger::{FAILBACK, KINDS_SINCE};
+use biplane_kernel::ledger::FAILBACK;
 
 use super::*;
 
@@ -17,7 +17,7 @@ fn cluster_with_failback() -> Cluster {
 /// Returns a ledger in which these groups have failed over to `west`. `east` is still down.
 fn moved(names: &[(&str, &str)]) -> TestLedger {
     let mut book = TestLedger::with(cluster_with_failback());
-    book.log(vec![Command::Raise { ruleset: KINDS_SINCE }]);
+    book.log(vec![Command::Raise { ruleset: 6 }]);
     book.all_report("web=uu imap=uu");
     for (name, expected) in names {
         book.all_report(expected);

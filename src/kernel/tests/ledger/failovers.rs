@@ -1,6 +1,6 @@
 //! Tests of failover notifications and of the recorded reason for a delayed failover.
 
-use biplane_kernel::ledger::{FAILBACK, MONTHS_SINCE, WATCHED_SINCE};
+use biplane_kernel::ledger::FAILBACK;
 
 use super::*;
 
@@ -71,7 +71,7 @@ fn failover_notice_leaves_out_service_with_minority_of_votes() {
 
 #[test]
 fn failover_is_notified_at_start_and_end() {
-    let mut book = book_with_groups(WATCHED_SINCE, 0);
+    let mut book = book_with_groups(8, 0);
     let round = book.ask("shop");
     let votes = [(1, "web=du"), (2, "web=du"), (3, "web=uu")];
     let votes = votes.map(|(observer, output)| book.ballot(round, observer, output));
@@ -93,11 +93,11 @@ fn failover_is_notified_at_start_and_end() {
 
 #[test]
 fn no_failover_notification_for_manual_switchover_or_older_ruleset() {
-    let mut book = book_with_groups(WATCHED_SINCE, 0);
+    let mut book = book_with_groups(8, 0);
     book.all_report("web=uu imap=uu");
     book.switch(Kind::Planned, "shop", "west");
     assert_eq!(notices(&book), []);
-    let mut book = book_with_groups(MONTHS_SINCE, 1);
+    let mut book = book_with_groups(7, 1);
     let ids = fail_over_groups(&mut book, &names(1));
     arrive(&mut book, ids[0]);
     assert_eq!(notices(&book), []);
@@ -106,13 +106,13 @@ fn no_failover_notification_for_manual_switchover_or_older_ruleset() {
 #[test]
 fn failovers_beyond_the_limit_share_one_notification() {
     let few = limits::FAILOVERS_TOLD;
-    let mut book = book_with_groups(WATCHED_SINCE, few);
+    let mut book = book_with_groups(8, few);
     for id in fail_over_groups(&mut book, &names(few)) {
         arrive(&mut book, id);
     }
     assert_eq!(notices(&book).len(), 2 * few);
 
-    let mut book = book_with_groups(WATCHED_SINCE, 500);
+    let mut book = book_with_groups(8, 500);
     let ids = fail_over_groups(&mut book, &names(500)[..400]);
     let [(phase, text)] = &notices(&book)[..] else { panic!("{:?}", notices(&book)) };
     assert!(*phase == "raised" && text.contains("400 groups"), "{text}");
@@ -132,7 +132,7 @@ fn failovers_beyond_the_limit_share_one_notification() {
 #[test]
 fn successive_failovers_beyond_the_limit_share_one_notification() {
     let few = limits::FAILOVERS_TOLD;
-    let mut book = book_with_groups(WATCHED_SINCE, few + 3);
+    let mut book = book_with_groups(8, few + 3);
     for name in names(few + 3) {
         fail_over_groups(&mut book, &[name]);
     }
@@ -141,7 +141,7 @@ fn successive_failovers_beyond_the_limit_share_one_notification() {
 
 #[test]
 fn stuck_failover_notification_says_what_to_do() {
-    let mut book = book_with_groups(WATCHED_SINCE, 1);
+    let mut book = book_with_groups(8, 1);
     let id = fail_over_groups(&mut book, &names(1))[0];
     book.advance(id, Event::Route);
     book.advance(id, Event::Verify);
@@ -172,7 +172,7 @@ fn automatic_failback_is_notified() {
         group.policy.flap_limit = None;
     }
     let mut book = TestLedger::with(cluster);
-    book.log(vec![Command::Raise { ruleset: WATCHED_SINCE }]);
+    book.log(vec![Command::Raise { ruleset: 8 }]);
     book.all_report("web=du imap=uu");
     let round = book.ask("shop");
     book.all_vote(round, "web=du");
@@ -209,16 +209,16 @@ fn failover_record_names_cause_of_significant_delay() {
         book.ledger.switchovers()[&last].impact.delayed.clone()
     };
     let reported = u64::try_from(limits::DELAY_TOLD.as_millis()).expect("a short time");
-    let delay = delayed(WATCHED_SINCE, 8_000).expect("it was delayed");
+    let delay = delayed(8, 8_000).expect("it was delayed");
     assert!(delay.ms == 8_000 && delay.why.legacy().contains("release"), "{delay:?}");
-    assert!(delayed(WATCHED_SINCE, reported).is_some());
-    assert_eq!(delayed(WATCHED_SINCE, reported - 1), None);
-    assert_eq!(delayed(MONTHS_SINCE, 8_000), None);
+    assert!(delayed(8, reported).is_some());
+    assert_eq!(delayed(8, reported - 1), None);
+    assert_eq!(delayed(7, 8_000), None);
 }
 
 #[test]
 fn stored_delay_reasons_are_bounded() {
-    let mut book = book_with_groups(WATCHED_SINCE, 0);
+    let mut book = book_with_groups(8, 0);
     book.all_report("web=uu imap=uu");
     book.all_report("web=du");
     for number in 1..=limits::DELAYS_KEPT + 1 {

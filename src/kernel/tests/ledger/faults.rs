@@ -34,7 +34,7 @@ fn newest(book: &TestLedger) -> Outage {
 }
 
 pub(super) fn story_of_faults(mut each: impl FnMut(&str, Vec<u8>)) {
-    let mut book = with_ruleset(EVIDENCE_SINCE);
+    let mut book = with_ruleset(12);
     let bytes = golden("faults.json", &book.entry(vec![saw(1, "timed out")]));
     each("faults", bytes.clone());
     assert_eq!(refused(&book.log_bytes(&bytes)), Vec::<&RefusalReason>::new());
@@ -42,7 +42,7 @@ pub(super) fn story_of_faults(mut each: impl FnMut(&str, Vec<u8>)) {
 
 #[test]
 fn older_ruleset_stores_no_faults_or_outage_records() {
-    let mut book = with_ruleset(EVIDENCE_SINCE - 1);
+    let mut book = with_ruleset(11);
     let mut commands = vec![saw(1, "timed out"), Command::Tick {}];
     keep_new_faults(&book.ledger, &mut commands);
     assert_eq!(commands, [Command::Tick {}]);
@@ -56,7 +56,7 @@ fn older_ruleset_stores_no_faults_or_outage_records() {
 
 #[test]
 fn fault_is_logged_once_and_forgotten_when_its_service_recovers() {
-    let mut book = with_ruleset(EVIDENCE_SINCE);
+    let mut book = with_ruleset(12);
     fail(&mut book, 1, "timed out");
     let mut commands = vec![saw(1, "timed out"), saw(1, "status 500"), saw(2, "timed out")];
     keep_new_faults(&book.ledger, &mut commands);
@@ -67,7 +67,7 @@ fn fault_is_logged_once_and_forgotten_when_its_service_recovers() {
 
 #[test]
 fn each_outage_lists_its_own_causes_most_reported_first() {
-    let mut book = with_ruleset(EVIDENCE_SINCE);
+    let mut book = with_ruleset(12);
     fail(&mut book, 1, "timed out");
     assert_eq!(book.ledger.outages().count(), 0, "one observer makes no outage");
     fail(&mut book, 2, "status 500");
@@ -84,7 +84,7 @@ fn each_outage_lists_its_own_causes_most_reported_first() {
 
 #[test]
 fn fault_text_is_sanitised_and_invalid_faults_are_ignored() {
-    let mut book = with_ruleset(EVIDENCE_SINCE);
+    let mut book = with_ruleset(12);
     let stray = |plane, name| SharedFault {
         plane,
         fault: Fault::new(None, "x"),
@@ -105,7 +105,7 @@ fn fault_text_is_sanitised_and_invalid_faults_are_ignored() {
 
 #[test]
 fn outage_of_a_removed_group_ends() {
-    let mut book = with_ruleset(EVIDENCE_SINCE);
+    let mut book = with_ruleset(12);
     book.all_report("imap=du");
     let mut smaller = cluster();
     smaller.groups.remove(&group("mail"));
@@ -117,7 +117,7 @@ fn outage_of_a_removed_group_ends() {
 
 #[test]
 fn old_outages_are_removed_and_an_open_one_stays() {
-    let mut book = with_ruleset(EVIDENCE_SINCE);
+    let mut book = with_ruleset(12);
     book.all_report("imap=du");
     book.report(1, "web=du");
     for _ in 0..=2 * limits::OUTAGES_KEPT {

@@ -1,7 +1,7 @@
 //! Tests of `follows`. The group `mail` follows `shop`.
 
 use biplane_kernel::drill::DrillKind;
-use biplane_kernel::ledger::{DATABASES_SINCE, FOLLOWS};
+use biplane_kernel::ledger::FOLLOWS;
 use biplane_kernel::policy::{Decision, Hold};
 
 use super::*;
@@ -14,7 +14,7 @@ fn following() -> Cluster {
 
 fn healthy(cluster: Cluster) -> TestLedger {
     let mut book = TestLedger::new();
-    book.log(vec![Command::Raise { ruleset: DATABASES_SINCE }]);
+    book.log(vec![Command::Raise { ruleset: 12 }]);
     book.configure(cluster);
     book.all_report("web=uu imap=uu");
     book

@@ -1,7 +1,6 @@
 //! Tests of removing a gateway, and of the `Outrank` command. That command raises a route's epoch
 //! when a gateway follows a newer epoch than any in the log.
 
-use biplane_kernel::ledger::WATCHED_SINCE;
 use biplane_model::GatewayName;
 
 use super::golden::golden;
@@ -13,7 +12,7 @@ fn edge() -> GatewayName {
 
 fn watched() -> TestLedger {
     let mut book = TestLedger::with(cluster());
-    book.log(vec![Command::Raise { ruleset: WATCHED_SINCE }]);
+    book.log(vec![Command::Raise { ruleset: 8 }]);
     book.all_report("web=uu imap=uu");
     book
 }
@@ -80,7 +79,7 @@ fn raising_epoch_is_refused_beyond_limit_during_switchover_or_when_unhealthy() {
 #[test]
 fn older_ruleset_refuses_removing_a_gateway_and_raising_the_epoch() {
     let mut book = TestLedger::with(cluster());
-    book.log(vec![Command::Raise { ruleset: WATCHED_SINCE - 1 }]);
+    book.log(vec![Command::Raise { ruleset: 7 }]);
     book.all_report("web=uu imap=uu");
     let remove = remove_gateway(&mut book);
     let raise = above(book.epoch("shop"), 4);

@@ -11,10 +11,7 @@ fn book() -> TestLedger {
 
 fn book_with(cluster: Cluster) -> TestLedger {
     let mut book = TestLedger::empty();
-    book.log(vec![
-        Command::Raise { ruleset: ARBITER_SINCE },
-        Command::Configure(Box::new(cluster)),
-    ]);
+    book.log(vec![Command::Raise { ruleset: 14 }, Command::Configure(Box::new(cluster))]);
     book.pass(secs(60));
     book.all_report("web=uu imap=uu");
     book

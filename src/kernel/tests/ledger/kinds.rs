@@ -2,7 +2,7 @@
 //! service is fenced first.
 
 use biplane_kernel::lease::Proof;
-use biplane_kernel::ledger::{FenceProof, KINDS_SINCE};
+use biplane_kernel::ledger::FenceProof;
 
 use super::leases::{exclusive, holder};
 use super::*;
@@ -15,7 +15,7 @@ fn acts(book: &TestLedger, name: &str) -> Option<(String, u64)> {
 /// Returns a ledger whose ruleset allows a group to change its kind.
 fn changing() -> TestLedger {
     let mut book = TestLedger::practising();
-    book.log(vec![Command::Raise { ruleset: KINDS_SINCE }]);
+    book.log(vec![Command::Raise { ruleset: 6 }]);
     book
 }
 

@@ -36,7 +36,7 @@ impl TestLedger {
     /// Returns a ledger under ruleset 4 in which `shop` is exclusive and each plane has an agent.
     pub(super) fn exclusive() -> Self {
         let mut book = Self::empty();
-        book.log(vec![Command::Raise { ruleset: LEASES_SINCE }]);
+        book.log(vec![Command::Raise { ruleset: 4 }]);
         book.log(vec![Command::Configure(Box::new(exclusive()))]);
         for (name, run, at) in [("agent-e", 1, "east"), ("agent-w", 2, "west")] {
             assert_eq!(
@@ -371,7 +371,7 @@ fn holder_requests_are_answered_per_group_are_idempotent_and_need_ruleset_4() {
     assert!(super::refused(&book.log(vec![forget(since)])).is_empty());
     // A ruleset without leases refuses the command as unknown.
     let mut old = TestLedger::new();
-    old.log(vec![Command::Raise { ruleset: LEASES_SINCE - 1 }]);
+    old.log(vec![Command::Raise { ruleset: 3 }]);
     let early = Command::RemoveHolder {
         request: old.next_key(),
         by: "ann".to_owned(),

@@ -29,7 +29,7 @@ impl MemberBook {
     fn without_three() -> Self {
         let mut book = TestLedger::new();
         book.forms.stop();
-        book.log(vec![Command::Raise { ruleset: MEMBERS_SINCE }]);
+        book.log(vec![Command::Raise { ruleset: 9 }]);
         for observer in [1, 2] {
             book.report(observer, "");
         }
@@ -226,7 +226,7 @@ pub(super) fn story_of_members(mut each: impl FnMut(&str, Vec<u8>)) {
     let request = key(2, 1);
     let by = "ann".to_owned();
     let lost = BTreeSet::new();
-    let upgrade = UpgradeCommand { request, by, ruleset: MEMBERS_SINCE, lost };
+    let upgrade = UpgradeCommand { request, by, ruleset: 9, lost };
     let story = [
         ("members-replace", book.replace(|new, _| new.id = MemberId(4))),
         ("members-admit", step(Transition::Admit)),

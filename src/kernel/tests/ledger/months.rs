@@ -5,7 +5,6 @@
 //! The goals are the configured times for detecting, locating and recovering from an outage.
 
 use biplane_kernel::drill::DrillKind;
-use biplane_kernel::ledger::MONTHS_SINCE;
 use biplane_kernel::policy::{Demand, Rule};
 use biplane_model::RuleName;
 
@@ -15,7 +14,7 @@ use super::*;
 /// Returns a healthy ledger whose ruleset keeps monthly statistics.
 fn book_with_monthly_stats() -> TestLedger {
     let mut book = TestLedger::with(cluster());
-    book.log(vec![Command::Raise { ruleset: MONTHS_SINCE }]);
+    book.log(vec![Command::Raise { ruleset: 7 }]);
     book.all_report("web=uu imap=uu");
     book
 }
@@ -160,14 +159,14 @@ pub(super) fn story_of_months(mut each: impl FnMut(&str, Vec<u8>)) {
     let both = RuleName::new("both").expect("a good name");
     cluster.rules.insert(both.clone(), Rule { demand, of, on: None });
     let mut book = TestLedger::with(cluster);
-    book.log(vec![Command::Raise { ruleset: MONTHS_SINCE }]);
+    book.log(vec![Command::Raise { ruleset: 7 }]);
     book.all_report("web=uu imap=uu");
     let mut take = |book: &mut TestLedger, name: &str, command: Command| {
         let bytes = golden(&format!("{name}.json"), &book.entry(vec![command]));
         each(name, bytes.clone());
         assert_eq!(refused(&book.log_bytes(&bytes)), Vec::<&RefusalReason>::new(), "{name}");
     };
-    take(&mut book, "raise-7", Command::Raise { ruleset: MONTHS_SINCE });
+    take(&mut book, "raise-7", Command::Raise { ruleset: 7 });
     let mut drill = book.drill_command(DrillKind::Switch, "shop");
     drill.overrides.insert(both);
     take(&mut book, "drill-override", Command::Drill(drill));

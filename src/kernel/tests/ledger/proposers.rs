@@ -16,7 +16,7 @@ fn raised(cluster: Cluster, ruleset: u32) -> TestLedger {
 }
 
 fn book() -> TestLedger {
-    raised(cluster(), PROPOSER_SINCE)
+    raised(cluster(), 11)
 }
 
 fn proposer_token() -> TokenChange {
@@ -128,7 +128,7 @@ fn ledger_refuses_other_commands_from_proposer() {
 
 #[test]
 fn older_ruleset_ignores_proposer_role_like_older_version() {
-    let mut book = raised(cluster(), PROPOSER_SINCE - 1);
+    let mut book = raised(cluster(), 10);
     let mut old = book.clone();
     let create = book.token("bot", proposer_token());
     let entry = String::from_utf8(book.entry(vec![create])).unwrap();
@@ -156,7 +156,7 @@ fn proposal_does_not_block_failover_or_its_approval() {
     assert_eq!(book.ledger.switchovers()[&book.last("shop").unwrap()].kind, Kind::Automatic);
     assert_eq!(state(&book, proposal), "over");
 
-    let mut book = raised(asking(), PROPOSER_SINCE);
+    let mut book = raised(asking(), 11);
     let proposal = asked(propose(&mut book, "bot", "shop"));
     let failover = book.request_approval().1.expect("people are asked");
     answer_as(&mut book, "ann", proposal, false);
@@ -184,7 +184,7 @@ fn operator_request_replaces_proposer_request_but_not_the_reverse() {
 fn proposer_does_not_count_towards_two_person_rule() {
     let mut guarded = cluster();
     guarded.groups.get_mut(&group("shop")).unwrap().two_persons = true;
-    let mut book = raised(guarded, PROPOSER_SINCE);
+    let mut book = raised(guarded, 11);
     assert_refused(&propose(&mut book, "bot", "shop"), "needs two operators");
     // During an outage one operator is enough, but only while the outage lasts.
     book.all_report("web=du");
@@ -212,7 +212,7 @@ fn proposals_are_bounded_and_evict_no_other_requests() {
     let mut many = cluster();
     let name = |n: usize| format!("g{n}");
     many.groups.extend((0..=limits::PROPOSALS).map(|n| (group(&name(n)), settings(&["web"]))));
-    let mut book = raised(many, PROPOSER_SINCE);
+    let mut book = raised(many, 11);
     let switch = book.switch_command(Kind::Planned, "mail", "west");
     let oldest = asked(book.settle(Command::Propose(switch)));
     let last = name(limits::PROPOSALS);

@@ -73,8 +73,8 @@ fn command() -> impl Strategy<Value = Command> {
             for_ms: Some(counter * 500),
         }),
         1 => Just(Command::Configure(Box::new(cluster()))),
-        1 => Just(Command::Raise { ruleset: DRILLS_SINCE }),
-        1 => Just(Command::Raise { ruleset: REASONS_SINCE }), 3 => drill(),
+        1 => Just(Command::Raise { ruleset: 5 }),
+        1 => Just(Command::Raise { ruleset: 9 }), 3 => drill(),
     ]
 }
 

@@ -300,7 +300,7 @@ fn outage_drill_needs_health_votes_from_two_sites() {
         cluster.members.insert(id, Member { id, ..cluster.members[&MemberId(2)].clone() });
     }
     let mut book = TestLedger::with(cluster);
-    book.log(vec![Command::Raise { ruleset: DRILLS_SINCE }]);
+    book.log(vec![Command::Raise { ruleset: 5 }]);
     book.all_report("web=uu");
     book.start(biplane_kernel::drill::DrillKind::Outage, "shop");
     let round = book.ask("shop");

@@ -45,11 +45,11 @@ pub(super) fn go_on_restored(book: &mut TestLedger, restore: &Restore) -> AuditR
 #[test]
 fn restore_of_backup_whose_time_is_ahead_raises_ruleset_to_allow_rewind() {
     let mut book = TestLedger::new();
-    book.log(vec![Command::Raise { ruleset: MAJORITY_TIME_SINCE - 1 }]);
+    book.log(vec![Command::Raise { ruleset: 11 }]);
     let to = WallTime(1_600_000_000_000);
     let restore = Restore { at: to, ..restore_of(&book.ledger, 2) };
     let for_downgrade = Restore { keep_ruleset: true, ..restore.clone() };
-    assert_eq!(for_downgrade.apply(&book.ledger).unwrap().0.ruleset(), MAJORITY_TIME_SINCE - 1);
+    assert_eq!(for_downgrade.apply(&book.ledger).unwrap().0.ruleset(), 11);
     go_on_restored(&mut book, &restore);
     book.log(vec![Command::RewindTime { to }]);
     assert_eq!(book.ledger.wall(), to);
@@ -236,7 +236,7 @@ fn downgrade_restore_keeps_old_format_and_activates_no_plane() {
     let restore = Restore { keep_ruleset: true, ..restore_of(&book.ledger, 2) };
     go_on_restored(&mut book, &restore);
     let ledger = &book.ledger;
-    assert_eq!((ledger.ruleset(), ledger.lineage()), (LEASES_SINCE, Lineage::default()));
+    assert_eq!((ledger.ruleset(), ledger.lineage()), (4, Lineage::default()));
     let text = String::from_utf8(ledger.to_bytes()).expect("JSON");
     for newer in ["\"restores\"", "\"restored\"", "\"fields\""] {
         assert!(!text.contains(newer), "{newer}");

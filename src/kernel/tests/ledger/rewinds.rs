@@ -79,12 +79,12 @@ fn outages_by_month(book: &TestLedger) -> Vec<(String, u64, u64)> {
 
 #[test]
 fn time_that_jumped_under_older_ruleset_is_set_back_only_after_raise() {
-    let mut book = licensing(MAJORITY_TIME_SINCE - 1);
+    let mut book = licensing(11);
     drill(&mut book);
     let wrong = jump(&mut book);
     assert_eq!(refused(&rewind(&mut book)).len(), 1);
     assert_eq!((book.ledger.wall(), book.ledger.licensed(&group("shop"))), (wrong, false));
-    book.log(vec![Command::Raise { ruleset: MAJORITY_TIME_SINCE }]);
+    book.log(vec![Command::Raise { ruleset: 12 }]);
     rewind(&mut book);
     assert_eq!(book.ledger.wall(), true_time(&book));
     assert!(book.ledger.licensed(&group("shop")));
@@ -97,7 +97,7 @@ fn time_that_jumped_under_older_ruleset_is_set_back_only_after_raise() {
 
 #[test]
 fn drill_at_wrong_time_meets_requirement_only_for_its_period() {
-    let mut book = licensing(MAJORITY_TIME_SINCE);
+    let mut book = licensing(12);
     jump(&mut book);
     drill(&mut book);
     book.pass(secs(20 * 86_400));
@@ -123,7 +123,7 @@ fn schedule(book: &mut TestLedger) -> FreezeName {
 
 #[test]
 fn rewind_restarts_schedules_and_thaws_no_group() {
-    let mut book = licensing(MAJORITY_TIME_SINCE);
+    let mut book = licensing(12);
     let wrong = jump(&mut book);
     let name = schedule(&mut book);
     let by_operator = book.freeze_for(secs(600), false);
@@ -143,7 +143,7 @@ fn rewind_restarts_schedules_and_thaws_no_group() {
 
 #[test]
 fn drill_and_freeze_window_do_not_begin_twice_after_rewind_is_undone() {
-    let mut book = licensing(MAJORITY_TIME_SINCE);
+    let mut book = licensing(12);
     let name = schedule(&mut book);
     book.pass(secs(1));
     let at = true_time(&book);
@@ -158,7 +158,7 @@ fn drill_and_freeze_window_do_not_begin_twice_after_rewind_is_undone() {
 
 #[test]
 fn token_expiry_moves_only_if_counted_from_wrong_time() {
-    let mut book = licensing(MAJORITY_TIME_SINCE);
+    let mut book = licensing(12);
     let before = WallTime(true_time(&book).0 + 500 * DAY_MS);
     create_token(&mut book, "before", before);
     let wrong = jump(&mut book);
@@ -172,7 +172,7 @@ fn token_expiry_moves_only_if_counted_from_wrong_time() {
 
 #[test]
 fn outages_at_wrong_time_count_in_current_month() {
-    let mut book = licensing(MAJORITY_TIME_SINCE);
+    let mut book = licensing(12);
     book.configure(cluster());
     book.all_report("web=du");
     outage(&mut book, "web=du", "west", 1);
@@ -193,7 +193,7 @@ fn outages_at_wrong_time_count_in_current_month() {
 #[test]
 fn rewinds_by_wrong_clocks_are_undone_when_they_return() {
     for rewinds in [1, 2, 20] {
-        let mut book = licensing(MAJORITY_TIME_SINCE);
+        let mut book = licensing(12);
         drill(&mut book);
         let expires = WallTime(true_time(&book).0 + 90 * DAY_MS);
         create_token(&mut book, "agent", expires);
@@ -213,7 +213,7 @@ fn rewinds_by_wrong_clocks_are_undone_when_they_return() {
 
 #[test]
 fn wrong_rewind_is_undone_without_right_one_before_it() {
-    let mut book = licensing(MAJORITY_TIME_SINCE);
+    let mut book = licensing(12);
     let wrong = jump(&mut book);
     create_token(&mut book, "agent", WallTime(wrong.0 + 90 * DAY_MS));
     book.all_report("web=dd");
@@ -228,7 +228,7 @@ fn wrong_rewind_is_undone_without_right_one_before_it() {
 
 #[test]
 fn rewind_is_final_once_replaced_time_has_come() {
-    let mut book = licensing(MAJORITY_TIME_SINCE);
+    let mut book = licensing(12);
     let wrong = WallTime(true_time(&book).0 + 3_600_000);
     log_at(&mut book, wrong, Command::Tick {});
     create_token(&mut book, "agent", WallTime(wrong.0 + 90 * DAY_MS));
@@ -251,7 +251,7 @@ fn rewind_is_final_once_replaced_time_has_come() {
 
 #[test]
 fn restore_at_right_time_undoes_wrong_rewind() {
-    let mut book = licensing(MAJORITY_TIME_SINCE);
+    let mut book = licensing(12);
     let expires = WallTime(true_time(&book).0 + 90 * DAY_MS);
     create_token(&mut book, "agent", expires);
     rewind_wrongly(&mut book, JUMP_MS);

@@ -7,7 +7,7 @@
 //! moves a group by a planned switchover.
 
 use biplane_kernel::drill::DrillKind;
-use biplane_kernel::ledger::{InterveneCommand, KINDS_SINCE, RULESET};
+use biplane_kernel::ledger::{InterveneCommand, RULESET};
 use biplane_kernel::policy::{Demand, Hold, Rule};
 use biplane_kernel::switchover::Intervention;
 use biplane_model::{RuleName, Verdict};
@@ -20,7 +20,7 @@ fn book_with_rule(demand: Demand, of: &[&str]) -> TestLedger {
     let of = of.iter().map(|name| group(name)).collect();
     cluster.rules.insert(name(), Rule { demand, of, on: None });
     let mut book = TestLedger::with(cluster);
-    book.log(vec![Command::Raise { ruleset: KINDS_SINCE }]);
+    book.log(vec![Command::Raise { ruleset: 6 }]);
     book.all_report("web=uu imap=uu");
     book
 }
@@ -148,7 +148,7 @@ fn failed_shared_dependency_blocks_failover() {
         let mut cluster = cluster();
         cluster.groups.get_mut(&group("shop")).unwrap().shared = vec![service("imap")];
         let mut book = TestLedger::with(cluster);
-        book.log(vec![Command::Raise { ruleset: KINDS_SINCE }]);
+        book.log(vec![Command::Raise { ruleset: 6 }]);
         book.all_report(output);
         let round = book.ask("shop");
         book.all_vote(round, output);

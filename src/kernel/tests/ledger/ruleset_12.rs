@@ -61,7 +61,7 @@ fn broken_switchover(ruleset: u32) -> (TestLedger, Vec<u8>) {
             verification: Some(verification.into()),
         },
     );
-    if ruleset >= EVIDENCE_SINCE {
+    if ruleset >= 12 {
         let raised = vec![Condition { text, ..condition(AlarmKind::PathBroken, "shop") }];
         log(&mut book, Command::Alarms { raised, cleared: Vec::new() });
     }

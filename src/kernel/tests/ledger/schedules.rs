@@ -59,7 +59,7 @@ fn scheduled_time_is_handled_once_and_new_schedule_restarts() {
 #[test]
 fn lists_of_agents_without_stop_report_are_bounded() {
     let mut book = TestLedger::exclusive();
-    book.log(vec![Command::Raise { ruleset: DRILLS_SINCE }]);
+    book.log(vec![Command::Raise { ruleset: 5 }]);
     let shop = group("shop");
     for n in 0..limits::UNSAID_NAMED {
         let agent = holder(&format!("more-{n}"), 100 + n as u128);
@@ -81,7 +81,7 @@ fn lists_of_agents_without_stop_report_are_bounded() {
 #[test]
 fn unconfirmed_stop_ends_only_when_that_agent_registers_on_that_host() {
     let mut book = TestLedger::exclusive();
-    book.log(vec![Command::Raise { ruleset: DRILLS_SINCE }]);
+    book.log(vec![Command::Raise { ruleset: 5 }]);
     let at = |name, host| (HolderName::new(name).unwrap(), HostName::new(host).unwrap());
     let others = [at("other", "east-1"), at("returning", "east-2")];
     book.edit_snapshot(|state| {
@@ -99,7 +99,7 @@ fn unconfirmed_stop_ends_only_when_that_agent_registers_on_that_host() {
 #[test]
 fn stop_report_is_missing_only_if_the_fence_ended_by_waiting() {
     let (mut book, _, fence) = TestLedger::fencing();
-    book.log(vec![Command::Raise { ruleset: DRILLS_SINCE }]);
+    book.log(vec![Command::Raise { ruleset: 5 }]);
     let missing = |proof| {
         missing_stop_reports(&book.ledger, &group("shop"), Some(FenceProof { fence, proof })).len()
     };

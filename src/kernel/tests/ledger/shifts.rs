@@ -280,7 +280,7 @@ fn concurrent_shifts_are_limited_per_group_and_in_total() {
         cluster.groups.insert(group(name), settings(&[name]));
     }
     let mut book = TestLedger::with(cluster);
-    book.log(vec![Command::Raise { ruleset: DRILLS_SINCE }]);
+    book.log(vec![Command::Raise { ruleset: 5 }]);
     let output: Vec<String> = names.iter().map(|name| format!("{name}=uu")).collect();
     book.all_report(&output.join(" "));
     for (count, name) in names.iter().enumerate() {
@@ -338,7 +338,7 @@ fn snapshot_with_shift_round_trips() {
 fn trial_result_is_stored_with_the_group() {
     for (found, well) in [(StepComparisonResult::Fit, true), (StepComparisonResult::Worse, false)] {
         let mut book = TestLedger::practising();
-        book.log(vec![Command::Raise { ruleset: MONTHS_SINCE }]);
+        book.log(vec![Command::Raise { ruleset: 7 }]);
         let mut command = book.shift_command("shop");
         (command.trial, command.steps) = (true, vec![5]);
         let Outcome::Shift(id) = book.settle(Command::Shift(command)) else { panic!("a shift") };
@@ -352,7 +352,7 @@ fn trial_result_is_stored_with_the_group() {
 #[test]
 fn trial_with_skipped_step_is_interrupted_and_stores_no_result() {
     let mut book = TestLedger::practising();
-    book.log(vec![Command::Raise { ruleset: MONTHS_SINCE }]);
+    book.log(vec![Command::Raise { ruleset: 7 }]);
     let mut command = book.shift_command("shop");
     (command.trial, command.steps) = (true, vec![5]);
     let Outcome::Shift(id) = book.settle(Command::Shift(command)) else { panic!("a shift") };

@@ -18,7 +18,7 @@ fn with_split(west: u8) -> Cluster {
 /// Returns a healthy ledger in which west has 30 % of `shop`.
 fn split() -> TestLedger {
     let mut book = TestLedger::empty();
-    book.log(vec![Command::Raise { ruleset: SPLITS_SINCE }]);
+    book.log(vec![Command::Raise { ruleset: 12 }]);
     book.log(vec![Command::Configure(Box::new(with_split(30)))]);
     book.all_report("web=uu imap=uu");
     book
@@ -213,7 +213,7 @@ fn removed_split_stays_guarded_until_a_failover_ends_it_for_good() {
 #[test]
 fn split_needs_its_ruleset() {
     let mut book = TestLedger::new();
-    book.log(vec![Command::Raise { ruleset: SPLITS_SINCE - 1 }]);
-    let refusal = Outcome::Refused(RefusalReason::NeedsRuleset(SPLITS_SINCE));
+    book.log(vec![Command::Raise { ruleset: 11 }]);
+    let refusal = Outcome::Refused(RefusalReason::NeedsRuleset(12));
     assert_eq!(book.configure(with_split(30)), refusal);
 }

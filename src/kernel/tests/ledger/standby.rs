@@ -17,7 +17,7 @@ const WORKS: PageResult = PageResult::Works;
 const BOTH: [(&str, &str); 2] = [("mail", "imap=uu"), ("shop", "web=uu")];
 
 fn healthy() -> TestLedger {
-    healthy_under(STANDBY_SINCE)
+    healthy_under(13)
 }
 
 fn healthy_under(ruleset: u32) -> TestLedger {
@@ -63,7 +63,7 @@ fn cut_made(book: &TestLedger) -> StandbyNews {
         agents,
         by_hook: false,
         hosts_without_agent: BTreeSet::new(),
-        extent: (book.ledger.ruleset() >= ARBITER_SINCE).then(|| CutExtent {
+        extent: (book.ledger.ruleset() >= 14).then(|| CutExtent {
             networks: ["192.0.2.0/24".parse().unwrap()].into(),
             proved: [AddressFamily::V4].into(),
         }),
@@ -160,7 +160,7 @@ fn broken_page_is_named_with_its_server_and_stays_open_until_it_has_passed() {
 
 #[test]
 fn isolation_drill_passes_only_the_groups_of_which_it_has_tested_a_page() {
-    let mut book = healthy_under(ARBITER_SINCE);
+    let mut book = healthy_under(14);
     for (result, verdict, shown) in
         [(PageResult::Unsure, None, "not verified"), (WORKS, Some(Verdict::Succeeded), "succeeded")]
     {
@@ -176,7 +176,7 @@ fn isolation_drill_passes_only_the_groups_of_which_it_has_tested_a_page() {
 
 #[test]
 fn server_in_a_family_that_the_cut_lacks_leaves_the_drill_unfinished_until_one_passes() {
-    let mut book = healthy_under(ARBITER_SINCE);
+    let mut book = healthy_under(14);
     let unfinished =
         |book: &TestLedger| book.ledger.proofs(&plane("west")).unwrap().unfinished.len();
     start(&mut book, SiteDrillKind::Isolation);
@@ -201,7 +201,7 @@ fn server_in_a_family_that_the_cut_lacks_leaves_the_drill_unfinished_until_one_p
 
 #[test]
 fn cut_that_hurts_users_ends_and_leaves_a_finding() {
-    let mut book = healthy_under(ARBITER_SINCE);
+    let mut book = healthy_under(14);
     let drill = start(&mut book, SiteDrillKind::Isolation);
     round(&mut book, &[]);
     tell(
@@ -217,7 +217,7 @@ fn cut_that_hurts_users_ends_and_leaves_a_finding() {
 fn slow_page_is_a_finding_unless_it_is_slow_without_the_cut_too() {
     let slow = PageResult::Slow { took_ms: 2_000 };
     for (uncut, findings) in [(WORKS, 1), (slow, 0)] {
-        let mut book = healthy_under(ARBITER_SINCE);
+        let mut book = healthy_under(14);
         start(&mut book, SiteDrillKind::Isolation);
         round(&mut book, &[("/search", slow)]);
         book.pass(secs(60));
@@ -374,7 +374,7 @@ fn failure_during_the_steps_counts_against_the_plane_that_has_failed() {
 fn next_step_waits_until_the_exclusive_group_has_moved() {
     let (east, west) = (holder("agent-e", 1), holder("agent-w", 2));
     let mut book = TestLedger::exclusive();
-    book.log(vec![Command::Raise { ruleset: STANDBY_SINCE }]);
+    book.log(vec![Command::Raise { ruleset: 13 }]);
     book.started(&east, "east", 1);
     book.pass(secs(60));
     book.all_report("web=uu imap=uu");

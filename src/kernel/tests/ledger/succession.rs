@@ -102,9 +102,9 @@ fn returning_group_resumes_its_plane_and_protection_at_a_higher_epoch() {
 
 #[test]
 fn older_ruleset_forgets_a_removed_group_and_refuses_a_rename() {
-    let mut book = failed_over(SAFE_CHANGES_SINCE - 1, cluster());
+    let mut book = failed_over(11, cluster());
     let renamed = shop_as("store", true, cluster());
-    assert_eq!(refusal(&mut book, renamed), RefusalReason::NeedsRuleset(SAFE_CHANGES_SINCE));
+    assert_eq!(refusal(&mut book, renamed), RefusalReason::NeedsRuleset(12));
     let effects = testing::effects_of(&book.ledger, &cluster(), &without_shop(cluster()));
     assert!(effects.notes[0].contains("loses its plane"), "{:?}", effects.notes);
     apply(&mut book, without_shop(cluster()));
@@ -519,7 +519,7 @@ fn failure_counts_if_the_change_cannot_have_caused_it() {
         (RULESET, "web=du", checking(8)),
         (RULESET, "web=uu", slower),
         (RULESET, "web=uu stats=du", second),
-        (SAFE_CHANGES_SINCE - 1, "web=uu", checking(8)),
+        (11, "web=uu", checking(8)),
     ] {
         let mut book = book_of(ruleset, checking(80));
         book.all_report(before);

@@ -156,7 +156,7 @@ fn change_of_leader_during_switchover_is_recorded() {
 #[test]
 fn record_keeps_conditions_as_they_were_at_decision() {
     let mut book = TestLedger::new();
-    book.log(vec![Command::Raise { ruleset: GUARDS_SINCE }]);
+    book.log(vec![Command::Raise { ruleset: 3 }]);
     let question = book.ask("shop");
     book.all_vote(question, "web=du");
     let moves = vec![book.to("shop", "west")];
@@ -165,7 +165,7 @@ fn record_keeps_conditions_as_they_were_at_decision() {
     let conditions =
         |book: &TestLedger| book.ledger.switchovers()[&id].guards.clone().expect("kept");
     let then = conditions(&book);
-    assert_eq!((then.ruleset, then.config, then.mode.as_str()), (GUARDS_SINCE, 1, "auto"));
+    assert_eq!((then.ruleset, then.config, then.mode.as_str()), (3, 1, "auto"));
     assert!(then.source_out && then.target_good && then.two_sites_voted, "{then:?}");
     assert!(!then.in_flight && !then.approved && !then.unstable, "{then:?}");
     assert_eq!(then.source, "0 of 1 critical services up; web down");
@@ -201,7 +201,7 @@ fn record_keeps_conditions_as_they_were_at_decision() {
 #[test]
 fn older_ruleset_records_no_conditions() {
     let (mut book, question) = TestLedger::ready();
-    assert!(book.ledger.ruleset() < GUARDS_SINCE);
+    assert!(book.ledger.ruleset() < 3);
     let moves = vec![book.to("shop", "west")];
     book.log(vec![Command::Decide { question, moves }]);
     let id = book.last("shop").expect("decided");
@@ -212,7 +212,7 @@ fn older_ruleset_records_no_conditions() {
 #[test]
 fn manual_switchover_records_conditions_that_would_block_failover() {
     let mut book = TestLedger::new();
-    book.log(vec![Command::Raise { ruleset: GUARDS_SINCE }]);
+    book.log(vec![Command::Raise { ruleset: 3 }]);
     let freeze = book.freeze(true);
     let drain = book.drain("west", true);
     book.log(vec![freeze, drain]);

@@ -15,7 +15,7 @@ const QUARTER: Share = Share { requests: 400, failed: 100 };
 const ALL: Share = Share { requests: 400, failed: 400 };
 
 fn watching() -> TestLedger {
-    watching_under(SERVED_SINCE)
+    watching_under(13)
 }
 
 fn watching_under(ruleset: u32) -> TestLedger {
@@ -145,7 +145,7 @@ fn under_ruleset_13_a_worse_step_is_not_repeated_until_something_changes() {
 
 #[test]
 fn failed_trial_is_repeated_with_a_small_step_after_growing_pauses() {
-    let mut book = watching_under(ARBITER_SINCE);
+    let mut book = watching_under(14);
     for (first_step, minutes) in [(25, 1), (5, 2), (5, 4), (5, 8), (5, 16), (5, 16)] {
         east_fails(&mut book, QUARTER, 2, true);
         assert_eq!(decide(&mut book, "web=uu", "west"), []);
@@ -162,7 +162,7 @@ fn failed_trial_is_repeated_with_a_small_step_after_growing_pauses() {
 
 #[test]
 fn trial_without_steps_is_repeated_only_with_approval() {
-    let mut book = watching_under(ARBITER_SINCE);
+    let mut book = watching_under(14);
     east_fails(&mut book, QUARTER, 2, false);
     assert_eq!(decide(&mut book, "web=uu", "west"), []);
     let id = finish(&mut book);

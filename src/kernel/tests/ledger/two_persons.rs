@@ -23,7 +23,7 @@ fn protecting(protected: &str) -> TestLedger {
     settings.two_persons = true;
     settings.follows = (protected == "mail").then(|| group("shop"));
     let mut book = TestLedger::empty();
-    book.log(vec![Command::Raise { ruleset: TEAMS_SINCE }, Command::Configure(Box::new(cluster))]);
+    book.log(vec![Command::Raise { ruleset: 13 }, Command::Configure(Box::new(cluster))]);
     book.pass(secs(60));
     book.all_report(HEALTHY);
     book

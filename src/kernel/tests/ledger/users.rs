@@ -17,7 +17,7 @@ fn watching(change: impl FnOnce(&mut Policy)) -> TestLedger {
     (policy.dwell, policy.failback) = (secs(3_600), Some(secs(60)));
     change(policy);
     let mut book = TestLedger::empty();
-    book.log(vec![Command::Raise { ruleset: USERS_SINCE }, Command::Configure(Box::new(cluster))]);
+    book.log(vec![Command::Raise { ruleset: 12 }, Command::Configure(Box::new(cluster))]);
     book.all_report("web=uu imap=uu");
     book
 }
@@ -266,7 +266,7 @@ fn gateways_with_one_credential_are_one_witness() {
         [(["east", "west"], Decision::Switch), (["edge", "edge"], Decision::Ask)]
     {
         let mut book = watching(|_| {});
-        book.log(vec![Command::Raise { ruleset: TEAMS_SINCE }]);
+        book.log(vec![Command::Raise { ruleset: 13 }]);
         let mut command = users_fail(&book, "east", 2);
         let Command::UsersFail { gateways, context, .. } = &mut command else { unreachable!() };
         let names = tokens.map(|it| PrincipalName::new(it).unwrap());

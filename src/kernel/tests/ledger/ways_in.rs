@@ -37,7 +37,7 @@ fn fail_over(book: &mut TestLedger, to: &str) {
 }
 
 pub(super) fn story_of_ways_in(mut each: impl FnMut(&str, Vec<u8>)) {
-    let mut book = healthy(SITES_SINCE);
+    let mut book = healthy(13);
     let bytes = golden("way-in.json", &book.entry(vec![dead("east", &[2, 3])]));
     each("way-in", bytes.clone());
     book.ledger.apply(book.ledger.index() + 1, 1, &bytes);
@@ -52,10 +52,7 @@ pub(super) fn story_of_all_gateways(mut each: impl FnMut(&str, Vec<u8>)) {
     cluster.groups.get_mut(&group("shop")).unwrap().gateways =
         [(plane("east"), vec![east]), (plane("west"), vec![west])].into();
     let mut book = TestLedger::empty();
-    book.log(vec![
-        Command::Raise { ruleset: ARBITER_SINCE },
-        Command::Configure(Box::new(cluster)),
-    ]);
+    book.log(vec![Command::Raise { ruleset: 14 }, Command::Configure(Box::new(cluster))]);
     book.all_report("web=uu imap=uu");
     let cause = WithdrawalCause::Dead {
         controllers: [2, 3].map(MemberId).into(),
@@ -83,7 +80,7 @@ pub(super) fn story_of_all_gateways(mut each: impl FnMut(&str, Vec<u8>)) {
 
 #[test]
 fn majority_of_controllers_moves_a_group_whose_checks_pass() {
-    let mut book = healthy(SITES_SINCE);
+    let mut book = healthy(13);
     book.log(vec![dead("east", &[2, 9])]);
     assert!(book.ledger.dead_way_in(&group("shop")).is_none(), "one controller is no majority");
     book.log(vec![dead("east", &[2, 3])]);
@@ -96,7 +93,7 @@ fn majority_of_controllers_moves_a_group_whose_checks_pass() {
 
 #[test]
 fn cooldown_keeps_nobody_at_a_dead_way_in() {
-    let mut book = healthy(SITES_SINCE);
+    let mut book = healthy(13);
     for (from, to) in [("east", "west"), ("west", "east")] {
         book.log(vec![dead(from, &[1, 2, 3])]);
         fail_over(&mut book, to);
@@ -106,7 +103,7 @@ fn cooldown_keeps_nobody_at_a_dead_way_in() {
 
 #[test]
 fn plane_is_no_target_until_the_finding_is_withdrawn() {
-    let mut book = healthy(SITES_SINCE);
+    let mut book = healthy(13);
     book.log(vec![dead("west", &[1, 3])]);
     book.term += 1;
     assert!(matches!(decide(&mut book, "web=du", "west")[..], [Hold::TargetNotGood(_)]));
@@ -117,7 +114,7 @@ fn plane_is_no_target_until_the_finding_is_withdrawn() {
 
 #[test]
 fn finding_of_an_earlier_leader_moves_nobody() {
-    let mut book = healthy(SITES_SINCE);
+    let mut book = healthy(13);
     book.log(vec![dead("east", &[2, 3])]);
     book.term += 1;
     assert_ne!(decide(&mut book, "web=uu", "west"), []);

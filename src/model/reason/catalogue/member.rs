@@ -70,10 +70,6 @@ catalogue! {
     store_unusable(name, why) =
         "controller {name} could not open its store again after a restart: {why}. Check the owner and mode of its data \
          directory and of the files in it, and how it is mounted";
-    time_ahead(logged) =
-        "the time of the cluster's log is {logged:time}, ahead of the controllers' clocks, so drill requirements \
-         and schedules are wrong: upgrade all controllers and run `biplane upgrade finish`, which lets the cluster \
-         set it back";
     time_returned(wrong) =
         "the controllers' clocks jumped forward again, so the corrections for {wrong:time} are undone";
     time_rewound(from, to) =

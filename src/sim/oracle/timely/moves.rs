@@ -125,10 +125,6 @@ impl Subject<'_> {
         let mut since_operator = self.switchovers().take_while(|it| !is_by_operator(it));
         let cools_down = since_operator
             .any(|it| is_failover(it) && it.state.ended() && is_recent(it, policy.dwell));
-        // Before ruleset 8, every move began a cooldown.
-        let is_old = |it: &Switchover| it.guards.as_ref().is_none_or(|it| it.ruleset < 8);
-        let cools_down =
-            cools_down || self.switchovers().any(|it| is_old(it) && is_recent(it, policy.dwell));
         // A restore begins one too.
         let restored = self.state.changed_at.filter(|_| self.ledger.generation() > 1);
         let cools_down = cools_down || restored.is_some_and(|at| self.now < at + policy.dwell);

@@ -22,7 +22,7 @@ impl TestLedger {
             Database { engine: EngineKind::Files, max_loss: A_MINUTE, ..(**database).clone() };
         database.others.insert(service("files"), Store::of(&files));
         let mut book = Self::empty();
-        book.log(vec![Command::Raise { ruleset: ARBITER_SINCE }]);
+        book.log(vec![Command::Raise { ruleset: 14 }]);
         book.log(vec![Command::Configure(Box::new(cluster))]);
         for at in ["east", "west"] {
             book.register(&holder(at, 1), at, "shop");

@@ -1,14 +1,12 @@
 //! Tests of a Patroni site with two agents.
 
-use biplane_kernel::ledger::ARBITER_SINCE;
-
 use super::*;
 
 fn two_members() -> TestLedger {
     let (mut book, mut cluster) = (TestLedger::empty(), with_database(Rejoin::Ask));
     cluster.groups.get_mut(&group("shop")).unwrap().database.as_mut().unwrap().engine =
         EngineKind::Patroni;
-    book.log(vec![Command::Raise { ruleset: ARBITER_SINCE }]);
+    book.log(vec![Command::Raise { ruleset: 14 }]);
     book.log(vec![Command::Configure(Box::new(cluster))]);
     for (name, at) in [("east", "east"), ("second", "east"), ("west", "west")] {
         book.register(&holder(name, 1), at, "shop");

@@ -35,7 +35,7 @@ impl TestLedger {
         let mut book = Self::empty();
         let mut cluster = with_database(Rejoin::Ask);
         cluster.groups.get_mut(&group("shop")).unwrap().database.as_mut().unwrap().engine = engine;
-        book.log(vec![Command::Raise { ruleset: DATABASES_SINCE }]);
+        book.log(vec![Command::Raise { ruleset: 12 }]);
         book.log(vec![Command::Configure(Box::new(cluster))]);
         for at in ["east", "west"] {
             book.register(&holder(at, 1), at, "shop");

@@ -105,7 +105,7 @@ fn order_to_rebuild_the_standby_ends_with_its_promotion() {
 #[test]
 fn order_holds_the_group_unless_it_only_ends_another() {
     let mut book = TestLedger::with_concerns();
-    book.log(vec![Command::Raise { ruleset: ARBITER_SINCE }]);
+    book.log(vec![Command::Raise { ruleset: 14 }]);
     let holds = |wish| {
         let order = biplane_kernel::controller::Action::Order {
             group: group("shop"),

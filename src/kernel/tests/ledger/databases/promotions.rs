@@ -1,14 +1,12 @@
 //! Tests of the count of earlier promotions in the lease table.
 
-use biplane_kernel::ledger::ARBITER_SINCE;
-
 use super::*;
 
 #[test]
 fn primary_that_resumes_is_told_of_a_promotion_unless_a_report_disproves_it() {
     for (west_reports, unreported) in [(false, 1), (true, 0)] {
         let mut book = TestLedger::replicating(Rejoin::Ask);
-        book.log(vec![Command::Raise { ruleset: ARBITER_SINCE }]);
+        book.log(vec![Command::Raise { ruleset: 14 }]);
         let (id, fence) = book.fence_east(Kind::Forced);
         book.after_fence(fence, server("east", DatabaseRole::Stopped, 100));
         book.after_fence(fence, server("west", DatabaseRole::Standby, 100));

@@ -1,7 +1,5 @@
 //! Tests of the bound on the loss while a crashed primary tries to start.
 
-use biplane_kernel::ledger::ARBITER_SINCE;
-
 use super::*;
 
 /// Returns the report of east's stopped server: without a guarantee before a start, with one after a start
@@ -21,7 +19,7 @@ fn stopped(guarantee: Option<MaxLoss>) -> DatabaseReport {
 
 fn restarting() -> TestLedger {
     let mut book = TestLedger::replicating(Rejoin::Ask);
-    book.log(vec![Command::Raise { ruleset: ARBITER_SINCE }]);
+    book.log(vec![Command::Raise { ruleset: 14 }]);
     assert_eq!(book.tell(stopped(None)), None);
     book
 }

@@ -11,7 +11,7 @@ impl TestLedger {
     /// Returns a healthy ledger in which `shop` acts on errors and on a slow plane.
     fn sensitive(mode: Mode, when_slow: WhenSlow) -> Self {
         let mut book = Self::with(cluster());
-        book.log(vec![Command::Raise { ruleset: EVIDENCE_SINCE }]);
+        book.log(vec![Command::Raise { ruleset: 12 }]);
         let mut cluster = cluster();
         let policy = &mut cluster.groups.get_mut(&group("shop")).expect("it is there").policy;
         (policy.mode, policy.max_errors, policy.when_slow) = (mode, Some(10), Some(when_slow));
@@ -262,5 +262,5 @@ fn fault_that_biplane_would_ignore_is_refused_with_advice() {
     }
     let mut old = TestLedger::practising();
     let command = Command::Drill(old.drill_command(DrillKind::Errors, "shop"));
-    assert_eq!(old.settle(command), Outcome::Refused(RefusalReason::NeedsRuleset(EVIDENCE_SINCE)));
+    assert_eq!(old.settle(command), Outcome::Refused(RefusalReason::NeedsRuleset(12)));
 }
