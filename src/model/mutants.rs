@@ -339,20 +339,17 @@ static PLANTED: [AtomicBool; 256] = [const { AtomicBool::new(false) }; 256];
 /// Plants a mutant for the rest of this process, or until another one is planted. Returns `false`
 /// in a build without mutants.
 pub fn plant(mutant: Mutant) -> bool {
-    plant_together(&[mutant]);
+    for each in Mutant::ALL {
+        PLANTED[each as usize].store(each == mutant, Ordering::Relaxed);
+    }
     PLANTABLE
 }
 
-/// Plants exactly these mutants, so that one search can look for all of them.
-pub fn plant_together(mutants: &[Mutant]) {
-    for mutant in Mutant::ALL {
-        PLANTED[mutant as usize].store(mutants.contains(&mutant), Ordering::Relaxed);
-    }
-}
-
-/// Removes the planted mutants.
+/// Removes the planted mutant.
 pub fn uproot() {
-    plant_together(&[]);
+    for planted in &PLANTED {
+        planted.store(false, Ordering::Relaxed);
+    }
 }
 
 static REWORDED: AtomicBool = AtomicBool::new(false);

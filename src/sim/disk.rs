@@ -114,13 +114,6 @@ pub struct Disk {
     unsynced_lie: bool,
 }
 
-impl Clone for Disk {
-    fn clone(&self) -> Self {
-        assert!(self.real.is_none(), "a run on the production store is never branched");
-        Self { model: self.model.copy(), real: None, under_way: self.under_way.clone(), ..*self }
-    }
-}
-
 impl Disk {
     /// Creates an empty disk.
     pub fn new(pace: DiskLatency, storage: Storage, member: MemberId) -> Self {

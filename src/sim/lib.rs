@@ -4,9 +4,8 @@
 //!
 //! `world` runs a simulation, `swarm` generates runs from seeds, and `scenario` parses runs from
 //! text. `campaign` runs many seeds and counts coverage, `enumerate` tries each
-//! fault at each step, `explore` searches by feedback, and
-//! `picture` renders one run. `adopt` imports a user's own cluster, and `trial` reports what can go
-//! wrong with its timers.
+//! fault at each step, and `picture` renders one run. `adopt` imports a user's own cluster, and
+//! `trial` reports what can go wrong with its timers.
 
 pub mod action;
 pub mod adopt;
@@ -24,7 +23,6 @@ pub mod disk;
 pub mod distance;
 pub mod drivers;
 pub mod enumerate;
-pub mod explore;
 pub mod frame;
 pub mod gateway;
 mod hashed;

@@ -74,8 +74,6 @@ pub enum Stream {
     Mirrors = 59,
     /// The runs of a scenario file that a sample contains.
     Samples = 60,
-    /// All choices of a search by feedback.
-    Search = 61,
 }
 
 /// One stream of random numbers.

@@ -9,9 +9,7 @@ mod certificates;
 mod created;
 mod database;
 mod devices;
-mod disturbances;
 mod fault;
-mod features;
 mod lease;
 mod lifecycle;
 mod members;
@@ -28,9 +26,7 @@ mod wake;
 use std::sync::Arc;
 use std::time::Duration;
 
-pub(crate) use disturbances::{Disturbance, Scene};
 pub use fault::{FEWEST, Fault, Profile};
-pub(crate) use features::draw_start;
 pub(crate) use users::run_with_users;
 
 use std::collections::BTreeSet;

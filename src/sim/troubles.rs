@@ -1,5 +1,5 @@
 //! The faults that are in force, by kind. The oracles of waits use them to tell what Biplane can be
-//! expected to do, and the search uses them to tell states apart.
+//! expected to do.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -107,46 +107,6 @@ impl Trouble {
             | Self::NoAgent(plane)
             | Self::Database(plane, _) => Some(plane),
             _ => None,
-        }
-    }
-
-    /// Returns a name that leaves out the plane and the controller.
-    pub(crate) const fn name(self) -> &'static str {
-        match self {
-            Self::ControllerDown(_) => "controller-down",
-            Self::NoQuorum => "no-quorum",
-            Self::ControllerPaused => "controller-paused",
-            Self::ControllerDoomed => "controller-doomed",
-            Self::Disk => "disk",
-            Self::Partition => "partition",
-            Self::LossyNetwork => "lossy-network",
-            Self::ClockRate => "clock-rate",
-            Self::WallClock => "wall-clock",
-            Self::Replacement => "replacement",
-            Self::Learner => "learner",
-            Self::OldControllers => "old-controllers",
-            Self::ObserverDown => "observer-down",
-            Self::Blind(_) => "blind",
-            Self::LossyChecks => "lossy-checks",
-            Self::Outside(Outsider::Gateway) => "link-to-gateways",
-            Self::Outside(Outsider::Clients) => "link-to-clients",
-            Self::Outside(Outsider::Resolvers) => "link-to-resolvers",
-            Self::Outside(Outsider::Door) => "link-to-public-endpoint",
-            Self::Outside(Outsider::Agents) => "link-to-agents",
-            Self::Dead(_) => "dead",
-            Self::Sick(_) => "sick",
-            Self::Room => "room",
-            Self::GatewayPath(_, state) => state.as_str(),
-            Self::DnsPath(_) => "dns-path",
-            Self::GatewayDown => "gateway-down",
-            Self::Users(_) => "users",
-            Self::Hook(hook) => hook.as_str(),
-            Self::Receiver => "receiver",
-            Self::Device => "device",
-            Self::Agent(_, trouble) => trouble.as_str(),
-            Self::NoAgent(_) => "no-agent",
-            Self::Database(_, DatabaseTrouble::Crash) => "database-down",
-            Self::Database(_, trouble) => trouble.as_str(),
         }
     }
 }

@@ -25,35 +25,6 @@ fn same_seeds_give_same_digest_in_two_processes() {
     assert_ne!(output["digest"], other["digest"]);
 }
 
-#[test]
-fn search_by_feedback_repeats_in_another_process() {
-    let run = |jobs| simulate(&["--explore", "--seeds", "1..2", "--branches", "3", "--jobs", jobs]);
-    let (first, second) = (run("1"), run("2"));
-    assert!(first.status.success(), "{first:?}");
-    assert_eq!(first.stdout, second.stdout);
-    let output = String::from_utf8(first.stdout).unwrap();
-    assert!(output.contains("\nbranches: 6, "), "{output}");
-    assert!(output.lines().all(|line| line.chars().count() <= 80), "{output}");
-}
-
-#[test]
-#[cfg(debug_assertions)]
-fn search_by_feedback_writes_a_scenario_that_fails_only_with_the_planted_fault() {
-    let dir = TestDir::new();
-    let run = |args: &[&str]| {
-        Command::new(BIPLANE).arg("simulate").args(args).current_dir(&dir).output().unwrap()
-    };
-    let found =
-        run(&["--explore", "--seeds", "1..1", "--branches", "60", "--mutant", "M35", "--json"]);
-    assert_eq!(found.status.code(), Some(1), "{found:?}");
-    let output: serde_json::Value = serde_json::from_slice(&found.stdout).unwrap();
-    let file = output["violations"][0]["file"].as_str().unwrap();
-    let replay = run(&[file, "--mutant", "M35"]);
-    assert_eq!(replay.status.code(), Some(1));
-    assert!(String::from_utf8_lossy(&replay.stdout).contains("--mutant M35"), "{replay:?}");
-    assert_eq!(run(&[file]).status.code(), Some(0));
-}
-
 /// A planted fault holds for a whole process, so these oracles have no such unit test.
 #[test]
 #[cfg(debug_assertions)]

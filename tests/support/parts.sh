@@ -153,13 +153,6 @@ simulate_seeds() {
     "$biplane" simulate --seeds "1..${seeds[level]}"
 }
 
-# A finding is written to the current directory.
-explore() {
-    local program
-    program=$(realpath "$biplane")
-    cd "$logs" && "$program" simulate --explore --seeds 1..2 --branches "$((level < CAMPAIGNS ? 60 : 1000))"
-}
-
 simulate_scenarios() {
     "$biplane" simulate --runs "$((level < CAMPAIGNS ? 2 : 8))" simulations/*.txt
 }
@@ -213,7 +206,6 @@ part kernel $QUICK compute build-kernel crate_tests kernel kernel "$(nproc)"
 for crate in sim kernel; do part "unit-$crate" $QUICK compute "build-unit-$crate" crate_tests $crate "biplane_$crate" "$(nproc)"; done
 part scenarios $ALL compute build simulate_scenarios
 part enumerate $ALL compute build "$biplane" simulate --enumerate --runs "$((level < CAMPAIGNS ? 200 : 2000))"
-part explore $ALL compute build explore
 part model $ALL compute build-campaigns model_check
 part mutants $ALL compute build-campaigns "$built/examples/mutants" 50 --only M1,M3,M8,M19,M24,M27,M35,M42
 

@@ -4,7 +4,6 @@
 mod compare;
 mod drawn;
 mod enumerate;
-mod explore;
 mod files;
 mod own;
 mod progress;
@@ -28,7 +27,7 @@ use crate::exit::{Exit, Failure};
 #[derive(Clone, Debug, Args)]
 pub struct SimulateArgs {
     /// Scenario files to run
-    #[arg(value_name = "FILE", required_unless_present_any = ["seeds", "search", "time", "shrink", "trace", "cluster", "compare", "explore", "branches", "enumerate"])]
+    #[arg(value_name = "FILE", required_unless_present_any = ["seeds", "search", "time", "shrink", "trace", "cluster", "compare", "enumerate"])]
     files: Vec<PathBuf>,
     /// Run a sample, always the same one: at most this many combinations of each file with `each` lines, or about this many runs of --enumerate
     #[arg(long, value_name = "N", conflicts_with_all = ["seeds", "search", "time", "shrink", "cluster", "compare"], value_parser = clap::value_parser!(u16).range(1..))]
@@ -36,17 +35,10 @@ pub struct SimulateArgs {
     /// Search for violated guarantees: one random run for each seed [default: 2000 seeds]
     #[arg(long, conflicts_with = "files")]
     search: bool,
-    /// Search by feedback: go on from each new state with further faults. Each seed is one search, which ends at its first
-    /// violation and writes it as a scenario file [default: one seed for each thread]
-    #[arg(long, conflicts_with_all = ["files", "runs", "search", "compare", "cluster", "trial", "shrink", "out", "profile", "storage", "trace", "story"])]
-    explore: bool,
     /// Try every operation with every lasting fault at each of its steps, and check that users are served again. With --runs,
     /// try a sample of about that many
-    #[arg(long, conflicts_with_all = ["files", "search", "explore", "branches", "compare", "seeds", "time", "cluster", "trial", "shrink", "out", "profile", "storage", "trace", "story"])]
+    #[arg(long, conflicts_with_all = ["files", "search", "compare", "seeds", "time", "cluster", "trial", "shrink", "out", "profile", "storage", "trace", "story"])]
     enumerate: bool,
-    /// End each search of --explore after this many branches [default: 2000, unless --time is given]
-    #[arg(long, value_name = "N", value_parser = clap::value_parser!(u64).range(1..))]
-    branches: Option<u64>,
     /// Test the plane comparison on a model of services: faults for each seed, and a day without faults for every 100
     /// [default: 1000 seeds]
     #[arg(long, conflicts_with_all = ["files", "search", "time", "cluster", "trial", "shrink", "out", "profile", "storage", "trace", "story"])]
@@ -172,15 +164,6 @@ pub(super) fn run(args: &SimulateArgs, context: &Context) -> Result<Exit, Failur
     let json = context.shared.json;
     if args.enumerate {
         return enumerate::run(args, json);
-    }
-    if args.explore {
-        return explore::run(args, json);
-    }
-    if args.branches.is_some() {
-        return Err(Failure::usage(
-            "--branches limits a search by feedback",
-            "add --explore, or remove --branches",
-        ));
     }
     if args.compare {
         return compare::run(args, json);

@@ -95,7 +95,6 @@ use biplane_kernel::controller::{Effect, Size, View};
 use biplane_kernel::lease::Renewal;
 use biplane_kernel::ledger::{AuditRecord, Cluster, Ledger};
 use biplane_model::{Endpoint, Epoch, EventId, GroupName, NotifyName};
-use dyn_clone::DynClone;
 
 use super::certificates::Party;
 use super::client::Op;
@@ -121,7 +120,7 @@ pub struct End<'a> {
 }
 
 /// An invariant checker. Each method reports one event, which is already recorded in the `Book`.
-pub trait Oracle: Debug + DynClone {
+pub trait Oracle: Debug {
     /// Returns the oracle's name, which is that of its file.
     fn name(&self) -> &'static str;
 
@@ -324,18 +323,11 @@ pub trait Oracle: Debug + DynClone {
         Ok(())
     }
 
-    /// Returns the earliest time, perhaps a past one, from which Biplane owes a step that it has not taken.
-    fn next_duty(&self) -> Option<Micros> {
-        None
-    }
-
     /// The run is over.
     fn ended(&mut self, _book: &Book, _end: &End<'_>) -> Finding {
         Ok(())
     }
 }
-
-dyn_clone::clone_trait_object!(Oracle);
 
 /// Returns all oracles for a cluster. The nodes' whole replicated states are compared at every
 /// index that is a multiple of `compared`.

@@ -215,8 +215,4 @@ impl Oracle for Timely {
         }
         Ok(())
     }
-
-    fn next_duty(&self) -> Option<Micros> {
-        self.open.values().map(|it| it.due).min()
-    }
 }

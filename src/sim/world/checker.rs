@@ -26,7 +26,7 @@ const fn compared(seed: u64) -> u64 {
 }
 
 /// Calls the oracles, and stores the first finding of each.
-#[derive(Clone, Debug)]
+#[derive(Debug)]
 pub(super) struct Checker {
     /// An oracle becomes `None` after its first finding, and is not called again.
     oracles: Vec<Option<Box<dyn Oracle>>>,
@@ -71,11 +71,6 @@ impl Checker {
     /// Returns whether a finding has ended the run.
     pub(super) const fn is_over(&self) -> bool {
         self.over
-    }
-
-    /// Returns the earliest of the oracles' [`Oracle::next_duty`].
-    pub(super) fn next_duty(&self) -> Option<Micros> {
-        self.oracles.iter().flatten().filter_map(|oracle| oracle.next_duty()).min()
     }
 
     /// Records a finding that ends the run.

@@ -110,25 +110,6 @@ impl World {
         Some((troubles.changed + lag).max(book.acted_at + SETTLED_AFTER))
     }
 
-    /// Returns the claim under test, and whether it says that the group would move.
-    pub(crate) fn tested_claim(&self) -> Option<(Forecast, bool)> {
-        let claim = self.claim.as_ref().filter(|it| !matches!(it.promise, Promise::Answer(_)))?;
-        Some((
-            claim.forecast,
-            !matches!(claim.promise, Promise::NoFailover | Promise::NoSwitchover),
-        ))
-    }
-
-    /// Returns the earliest time, perhaps a past one, from which Biplane owes a step.
-    pub(crate) fn next_duty(&self) -> Option<Micros> {
-        self.env.checker.next_duty()
-    }
-
-    /// Returns whether the leader makes a claim of this kind that could be tested after a wait.
-    pub(crate) fn makes_claim(&self, forecast: Forecast, group: &GroupName) -> bool {
-        self.claims_hold_from().is_some() && self.claim_of(forecast, group).is_ok()
-    }
-
     pub(super) fn test_claim(&mut self, forecast: Forecast, group: GroupName) {
         if let Err(why) = self.begin_test(forecast, &group) {
             self.idle.in_vain.push((Action::Test { forecast, group }, why));

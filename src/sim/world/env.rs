@@ -43,7 +43,7 @@ impl Streams {
 }
 
 /// Virtual time, randomness, the network and the records of the run. It holds no process.
-#[derive(Clone, Debug)]
+#[derive(Debug)]
 pub(super) struct Env {
     pub(super) now: Micros,
     pub(super) params: Params,

@@ -99,8 +99,8 @@ pub use phases::Phase;
 pub use scripted::{ProbeReply, Scripted};
 pub use watching::{Mark, Watch};
 
-/// The whole state of one simulated run. Clone it only while [`Self::can_branch`] is true.
-#[derive(Clone, Debug)]
+/// The whole state of one simulated run.
+#[derive(Debug)]
 pub struct World {
     env: Env,
     processes: Processes,
@@ -214,20 +214,9 @@ impl World {
         note_connectivity(&mut self.env, &self.processes, &self.gateways);
     }
 
-    /// Returns whether the run can be cloned now. Raft's state can be copied only while it is quiet.
-    pub fn can_branch(&self) -> bool {
-        let mut controllers = self.processes.nodes.iter().filter_map(|it| it.controller.as_ref());
-        !self.env.params.redb && !self.old.any_runs() && controllers.all(|it| it.is_quiet())
-    }
-
     /// Returns the newest state that any controller has published.
     pub(crate) fn ledger(&self) -> Arc<Ledger> {
         self.replacements.newest()
-    }
-
-    /// Returns a number that changes with the newest ledger, the marks and the faults in force.
-    pub(crate) fn version(&self) -> u64 {
-        self.env.book.last() + self.env.watch.marks.len() as u64 + self.troubles().changed
     }
 
     /// Returns the true time.
@@ -295,13 +284,6 @@ impl World {
     /// Schedules an action at a true time, or immediately if that time has passed.
     pub fn act_at(&mut self, at: Micros, action: Action) {
         self.env.queue.put(at.max(self.env.now), Event::Act(action));
-    }
-
-    /// Applies an action before all other events of its time, as if it had been scheduled before the
-    /// run began. All earlier events must have happened.
-    pub(crate) fn act_first_at(&mut self, at: Micros, action: Action) {
-        self.env.now = at;
-        self.happen(Event::Act(action));
     }
 
     /// Applies the action of an `on` line after `delay`. Without a delay, it precedes all queued

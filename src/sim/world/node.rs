@@ -36,7 +36,7 @@ pub(super) struct Pause {
 }
 
 /// A machine, and the controller process on it.
-#[derive(Clone, Debug)]
+#[derive(Debug)]
 pub(super) struct Node {
     /// The controller id that belongs to its disk.
     pub(super) id: MemberId,

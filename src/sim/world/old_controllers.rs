@@ -53,7 +53,7 @@ struct OldController {
 }
 
 /// The old controllers of a run.
-#[derive(Clone, Debug, Default)]
+#[derive(Debug, Default)]
 pub(super) struct OldControllers {
     /// The disks as they were at the restore.
     disks: Stores,

@@ -13,7 +13,7 @@ use crate::action::ProcessSelector;
 use crate::queue::Micros;
 
 /// The controllers and observers of the cluster.
-#[derive(Clone, Debug, Default)]
+#[derive(Debug, Default)]
 pub(super) struct Processes {
     /// The controllers' machines, followed by the spare machine if there is one. That takes the old
     /// disk of a replaced controller.

@@ -10,9 +10,6 @@
 //! detects with each mutant planted. With `--only none`, it fails if the scenario fails with the
 //! unmodified kernel.
 //!
-//! `mutants --explore SECONDS [--only …] [--from SEED]` uses the search by feedback instead of seeds.
-//! With `--together`, one search has all faults, and SECONDS is its whole time.
-//!
 //! `mutants --shrink DIR [SEEDS] [--only …]` shrinks the first failing seed of three mutants
 //! instead: see [`shrunk`].
 
@@ -25,7 +22,6 @@
 )]
 
 mod hunt;
-mod search;
 mod shrunk;
 
 use std::collections::BTreeMap;
@@ -97,7 +93,7 @@ const BY_SCENARIO: [(Mutant, &str); 39] = [
 ];
 /// The number of seeds between progress reports for the unmodified kernel.
 const PROGRESS: u64 = 500;
-const USAGE: &str = "usage: mutants [--shrink DIR | --explore SECONDS [--together]] [SEEDS] [--only M1,M11|none [--from SEED]] [--jobs J] [--file SCENARIO [--runs N]]";
+const USAGE: &str = "usage: mutants [--shrink DIR] [SEEDS] [--only M1,M11|none [--from SEED]] [--jobs J] [--file SCENARIO [--runs N]]";
 /// The mutants that `--shrink` uses by default. Each is detected by a different oracle.
 const SHRUNK: &str = "M12,M38,M39";
 
@@ -109,10 +105,6 @@ struct RunOptions {
     only: Vec<Mutant>,
     jobs: usize,
     shrink: Option<PathBuf>,
-    /// The processor seconds that the search by feedback gets for each fault.
-    explore: Option<u64>,
-    /// Whether one search has all faults.
-    together: bool,
     file: Option<PathBuf>,
     /// The most runs of `file` to try.
     runs: usize,
@@ -123,17 +115,7 @@ impl RunOptions {
         let jobs = std::thread::available_parallelism().map_or(1, std::num::NonZero::get);
         let only = Mutant::ALL.to_vec();
         let (shrink, file) = (None, None);
-        let mut wanted = Self {
-            seeds: SEEDS,
-            from: 1,
-            only,
-            jobs,
-            shrink,
-            explore: None,
-            together: false,
-            file,
-            runs: usize::MAX,
-        };
+        let mut wanted = Self { seeds: SEEDS, from: 1, only, jobs, shrink, file, runs: usize::MAX };
         let mut only = None;
         while let Some(word) = words.next() {
             let mut value = || words.next().ok_or_else(|| format!("{word} wants a value"));
@@ -141,8 +123,6 @@ impl RunOptions {
                 "--only" => only = Some(value()?),
                 "--shrink" => wanted.shrink = Some(PathBuf::from(value()?)),
                 "--file" => wanted.file = Some(PathBuf::from(value()?)),
-                "--explore" => wanted.explore = Some(number(&value()?)?),
-                "--together" => wanted.together = true,
                 "--runs" => wanted.runs = number(&value()?)?,
                 "--from" => wanted.from = number(&value()?)?,
                 "--jobs" => wanted.jobs = number(&value()?)?,
@@ -160,14 +140,8 @@ impl RunOptions {
                 |name: &str| Mutant::named(name).ok_or_else(|| format!("`{name}` is not a mutant"));
             wanted.only = only.split(',').map(named).collect::<Result<_, _>>()?;
         }
-        if wanted.from > 1 && !wanted.only.is_empty() && wanted.explore.is_none() {
-            return Err("--from needs `--only none` or --explore".to_owned());
-        }
-        if wanted.together && wanted.explore.is_none() {
-            return Err("--together needs --explore".to_owned());
-        }
-        if wanted.only.is_empty() && wanted.explore.is_some() {
-            return Err("without a planted fault, run `biplane simulate --explore`".to_owned());
+        if wanted.from > 1 && !wanted.only.is_empty() {
+            return Err("--from needs `--only none`".to_owned());
         }
         if wanted.only.is_empty() && wanted.shrink.is_some() {
             return Err("--shrink needs a planted fault, not `--only none`".to_owned());
@@ -175,7 +149,7 @@ impl RunOptions {
         if let Some(dir) = wanted.shrink.as_ref().filter(|dir| !dir.is_dir()) {
             return Err(format!("{} is not a directory: create it first", dir.display()));
         }
-        if wanted.from > wanted.seeds && wanted.explore.is_none() {
+        if wanted.from > wanted.seeds {
             return Err(format!("--from {} is after the last seed, {}", wanted.from, wanted.seeds));
         }
         Ok(wanted)
@@ -345,11 +319,6 @@ fn main() -> ExitCode {
     std::panic::set_hook(Box::new(trace::remember_panic));
     if let Some(dir) = &wanted.shrink {
         let well = shrunk::run(&wanted.only, wanted.seeds, dir);
-        return if well { ExitCode::SUCCESS } else { ExitCode::FAILURE };
-    }
-    if let Some(seconds) = wanted.explore {
-        let run = if wanted.together { search::together } else { search::each };
-        let well = run(&wanted.only, seconds, wanted.from);
         return if well { ExitCode::SUCCESS } else { ExitCode::FAILURE };
     }
     if let Some(file) = &wanted.file {

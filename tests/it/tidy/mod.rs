@@ -1,7 +1,6 @@
 //! Lints the source tree and the manual, including the layering rules of `docs/architecture.md`.
 
 mod advice;
-mod bounds;
 mod failure_modes;
 mod fences;
 mod guarantees;
@@ -182,20 +181,4 @@ fn list_of_long_tests_names_only_tests_that_exist() {
     let names = list.lines().filter_map(|line| Some(line.rsplit_once("::")?.1));
     let unknown = names.filter(|name| !tests.iter().any(|test| test == name));
     assert_no_faults(unknown.map(|name| format!("there is no test {name}")).collect());
-}
-
-#[test]
-fn internal_limits_page_lists_every_bound() {
-    let found: Vec<_> = sources("src").iter().flat_map(bounds::bounds).collect();
-    assert!(found.len() > 200, "the bounds were not found");
-    assert_no_faults(bounds::undocumented(&found));
-    let path = root().join("docs/reference/bounds.md");
-    if std::env::var_os("REWRITE").is_some() {
-        std::fs::write(&path, bounds::page(&found)).unwrap();
-    }
-    let committed = std::fs::read_to_string(path).unwrap_or_default();
-    assert!(
-        committed == bounds::page(&found),
-        "run the tests with REWRITE=1 and look at the difference"
-    );
 }

@@ -15,12 +15,8 @@ const SUMMARY: &str = "docs/SUMMARY.md";
 const DEVELOPERS_INDEX: &str = "docs/development/README.md";
 
 /// The developers' pages outside `docs/development`.
-const FOR_DEVELOPERS: &[&str] = &[
-    "docs/CONTRIBUTING.md",
-    "docs/architecture.md",
-    "docs/mutants.md",
-    "docs/reference/bounds.md",
-];
+const FOR_DEVELOPERS: &[&str] =
+    &["docs/CONTRIBUTING.md", "docs/architecture.md", "docs/mutants.md"];
 
 fn is_for_developers(path: &str) -> bool {
     path.starts_with("docs/development/") || FOR_DEVELOPERS.contains(&path)
