@@ -30,12 +30,6 @@ struct Crash {
 }
 
 impl ModelStore {
-    /// Returns a separate store with the same contents. A clone shares them instead.
-    #[must_use]
-    pub fn copy(&self) -> Self {
-        Self(Arc::new(Mutex::new(self.model().clone())))
-    }
-
     /// Creates an empty store.
     pub fn new() -> Self {
         Self::default()
