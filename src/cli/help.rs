@@ -58,6 +58,10 @@ const GUESSES: &[(&[&str], &str)] = &[
         &["list", "ls", "ps", "health", "info", "show", "groups", "planes", "watch"],
         "`biplane status` shows groups, planes, controllers and gateways",
     ),
+    (&["member", "members"], "`biplane controller list` lists the controllers"),
+    (&["holder"], "`biplane agent remove NAME` removes an agent"),
+    (&["drain"], "`biplane exclude PLANE` excludes a plane as a target"),
+    (&["undrain"], "`biplane include PLANE` ends an exclusion"),
     (&["why"], "`biplane explain GROUP` says why a group switched or did not"),
     (&["alert", "alerts"], "`biplane alarms` lists open alarms"),
     (&["log", "logs"], "`biplane events` shows what has happened"),
@@ -195,20 +199,28 @@ mod tests {
     }
 
     #[test]
-    fn old_names_and_natural_guesses_run_the_same_command() {
+    fn aliases_run_the_same_command() {
         for (line, same) in [
             ("node controller.toml", "controller controller.toml"),
-            ("drain east --for 1h", "exclude east --for 1h"),
-            ("undrain east", "include east"),
             ("failover shop --to west", "switch shop --to west"),
-            ("notify test pager --node f", "notify test pager --controller f"),
             ("unfreeze shop", "thaw shop"),
         ] {
             let command = |line| format!("{:?}", parsed(line).unwrap());
             assert_eq!(command(line), command(same));
         }
-        assert!(matches!(parsed("member list"), Ok(Command::Member(_))));
-        assert!(matches!(parsed("holder remove db-1"), Ok(Command::Holder(_))));
+    }
+
+    #[test]
+    fn removed_command_is_refused_with_its_replacement() {
+        for (line, tip) in [
+            ("member list", "`biplane controller list`"),
+            ("holder remove db-1", "`biplane agent remove NAME`"),
+            ("drain east", "`biplane exclude PLANE`"),
+            ("undrain east", "`biplane include PLANE`"),
+        ] {
+            let error = parsed(line).unwrap_err();
+            assert!(error.contains(tip), "{line}: {error}");
+        }
     }
 
     #[test]

@@ -86,6 +86,7 @@ pub enum Command {
     /// Create the configuration, keys and first token of a new cluster
     Init(setup::new_cluster::InitArgs),
     /// Run a controller. Or list, replace and move controllers
+    // The systemd units of 0.4.0 start `biplane node`.
     #[command(name = "controller", alias = "node")]
     Node(serve::node::NodeArgs),
     /// Run a standalone observer, which checks planes and votes
@@ -115,9 +116,6 @@ pub enum Command {
     /// List switchovers, or retry, skip, abort, pause or resume one
     #[command(subcommand)]
     Switchover(operate::switchover::SwitchoverCommand),
-    /// Manage the agents of exclusive groups, like `biplane agent`
-    #[command(subcommand, hide = true)]
-    Holder(operate::holder::HolderCommand),
     /// Check, maintain, restart, rebuild or rejoin a database
     #[command(subcommand)]
     Database(database::DatabaseCommand),
@@ -130,9 +128,6 @@ pub enum Command {
     /// Shift traffic in steps; roll back if the other plane does worse
     #[command(subcommand)]
     Shift(operate::shift::ShiftCommand),
-    /// List, replace and move controllers, like `biplane controller`
-    #[command(subcommand, hide = true)]
-    Member(member::MemberCommand),
     /// Create, list and revoke API tokens
     #[command(subcommand)]
     Token(token::TokenCommand),
@@ -157,10 +152,10 @@ pub enum Command {
     #[command(alias = "unfreeze")]
     Thaw(operate::freeze::ThawArgs),
     /// Exclude a plane as a switchover target; groups on it stay
-    #[command(name = "exclude", alias = "drain")]
+    #[command(name = "exclude")]
     Drain(operate::freeze::DrainArgs),
     /// Allow a plane as a switchover target again
-    #[command(name = "include", alias = "undrain")]
+    #[command(name = "include")]
     Undrain(operate::freeze::UndrainArgs),
     /// Switch every group away from a plane, and exclude it as a target
     Evacuate(operate::evacuate::EvacuateArgs),
@@ -323,12 +318,10 @@ fn run(command: Command, context: &Context) -> Result<Exit, Failure> {
         Command::Mcp => mcp::run(context),
         Command::Switch(args) => operate::switch::run(args, context),
         Command::Switchover(command) => operate::switchover::run(command, context),
-        Command::Holder(command) => operate::holder::run(command, context),
         Command::Database(command) => database::run(command, context),
         Command::Files(command) => files::run(&command, context),
         Command::Drill(command) => operate::drill::run(command, context),
         Command::Shift(command) => operate::shift::run(command, context),
-        Command::Member(command) => member::run(command, context),
         Command::Token(command) => token::run(command, context),
         Command::Certificate(args) => certificate::run(&args, context),
         Command::Pending(args) => operate::approvals::pending(&args, context),

@@ -76,12 +76,12 @@ mod tests {
     }
 
     #[test]
-    fn completions_offer_no_old_or_internal_command() {
+    fn completions_offer_no_internal_command() {
         let mut text = Vec::new();
         clap_complete::generate(Shell::Bash, &mut visible_commands(), "biplane", &mut text);
         let text = String::from_utf8(text).unwrap();
         assert!(text.contains("biplane,controller)") && text.contains("--dir"));
-        for hidden in ["member", "holder", "demo-plane"] {
+        for hidden in ["advanced", "demo-plane"] {
             assert!(!text.contains(&format!("biplane,{hidden})")), "{hidden}");
         }
     }

@@ -43,7 +43,7 @@ pub struct TestArgs {
     #[arg(value_name = "NAME", value_parser = named)]
     name: NotifyName,
     /// Send from this host instead, with the secrets and the cluster file that this controller's file names
-    #[arg(long = "controller", alias = "node", value_name = "controller.toml")]
+    #[arg(long = "controller", value_name = "controller.toml")]
     node: Option<PathBuf>,
 }
 

@@ -57,7 +57,7 @@ impl Installation {
     }
 
     pub fn node_file(&self, node: usize) -> PathBuf {
-        self.node(node).join("node.toml")
+        self.node(node).join("controller.toml")
     }
 
     /// Returns a node's data directory.

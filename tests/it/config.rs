@@ -95,7 +95,8 @@ fn control_characters_in_file_names_are_escaped() {
 
 #[test]
 fn examples_are_valid_and_every_bad_file_is_reported() {
-    let examples = ["cluster", "node", "gateway", "client"].map(|n| format!("config/{n}.toml"));
+    let examples =
+        ["cluster", "controller", "gateway", "client"].map(|n| format!("config/{n}.toml"));
     let mut files: Vec<&str> = examples.iter().map(String::as_str).collect();
     let ended = check(&files, false);
     assert_eq!(ended.status.code(), Some(0), "{ended:?}");

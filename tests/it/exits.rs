@@ -67,7 +67,7 @@ fn init_explains_invalid_members_and_writes_nothing() {
         ("A,b,c", "is not a name"),
         ("a,b,c,d,e", "5 controllers, but only 3 sites"),
     ] {
-        let ended = biplane(&["init", dir.to_str().unwrap(), "--members", members]);
+        let ended = biplane(&["init", dir.to_str().unwrap(), "--controllers", members]);
         assert_eq!(ended.status.code(), code(Exit::Usage), "{members}: {ended:?}");
         let output = String::from_utf8(ended.stderr).unwrap();
         assert!(output.contains(words) && output.contains("next: "), "{members}: {output}");
@@ -119,7 +119,7 @@ fn refused_with(change: impl Fn(&Path), args: impl Fn(&str) -> Vec<String>, word
     let temp = TestDir::new();
     let dir = temp.path().join("cluster");
     let dir_name = dir.to_str().unwrap();
-    assert!(biplane(&["init", dir_name, "--members", "a,b,c"]).status.success());
+    assert!(biplane(&["init", dir_name, "--controllers", "a,b,c"]).status.success());
     change(&dir);
     let args = args(dir_name);
     let ended = biplane(&args.iter().map(String::as_str).collect::<Vec<_>>());
@@ -130,7 +130,7 @@ fn refused_with(change: impl Fn(&Path), args: impl Fn(&str) -> Vec<String>, word
 
 #[test]
 fn missing_or_mismatched_init_files_are_explained() {
-    let node = |dir: &str| vec!["node".to_owned(), format!("{dir}/a/node.toml")];
+    let node = |dir: &str| vec!["node".to_owned(), format!("{dir}/a/controller.toml")];
     let status = |dir: &str| ["--dir", dir, "status"].map(str::to_owned).to_vec();
     let swap = |dir: &Path| {
         for file in ["member.crt", "member.key"] {

@@ -30,7 +30,7 @@ const CLOSED_TO_HOOKS: [&str; 12] = [
 
 /// Each unit and the `biplane` subcommand that it runs.
 const UNITS: [(&str, &str); 5] = [
-    ("biplane-node.service", "node"),
+    ("biplane-controller.service", "controller"),
     ("biplane-agent.service", "agent"),
     ("biplane-driver.service", "driver"),
     ("biplane-gateway.service", "gateway"),

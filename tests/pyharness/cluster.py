@@ -45,7 +45,7 @@ class Cluster:
 
     def start(self, role, name, binary=None, **options):
         """Starts a `controller`, or a `gateway`, `agent` or `driver` of `write_settings`. `options` go to `Processes.start`."""
-        # Released versions know a controller only as `node`.
+        # The oldest releases know only these names. Later ones read controller.toml if there is no node.toml.
         words = ["node", self.dir / name / "node.toml"] if role == "controller" else [role, self.dir / f"{name}.toml"]
         return self.processes.start(name, binary or self.binary, *words, **options)
 

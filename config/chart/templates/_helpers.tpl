@@ -65,7 +65,6 @@ token = "/etc/biplane/token/token"
 {{/*
 All processes of the release, as a JSON list. Each has its values merged over the defaults, and:
   kind, name, fullname   "controller", "a", "biplane-a"
-  command                the subcommand that runs it
   member                 a controller's table in the cluster file
   files                  its TOML files by name
   parsed                 the settings in such a file
@@ -85,8 +84,7 @@ All processes of the release, as a JSON list. Each has its values merged over th
   {{- $it := mergeOverwrite (deepCopy $.Values.defaults) (deepCopy $own) -}}
   {{- $fullname := printf "%s-%s" $.Release.Name $name -}}
   {{- if gt (len $fullname) 52 }}{{ fail (printf "%s is longer than the 52 characters of a StatefulSet's name: shorten the release or %s" $fullname $place) }}{{ end -}}
-  {{- $command := eq $kind "controller" | ternary "node" $kind -}}
-  {{- $it = merge $it (dict "kind" $kind "name" $name "fullname" $fullname "command" $command) -}}
+  {{- $it = merge $it (dict "kind" $kind "name" $name "fullname" $fullname) -}}
   {{- if eq $kind "controller" -}}
     {{- $member := get $cluster.members $name -}}
     {{- if not $member }}{{ fail (printf "%s is not under [controllers] of the cluster file, which has %s" $place (keys $cluster.members | sortAlpha | join ", ")) }}{{ end -}}
@@ -105,7 +103,7 @@ All processes of the release, as a JSON list. Each has its values merged over th
     {{- $text = print $text "\n" ($it.settings | default "" | trimPrefix "\ufeff") "\n" -}}
     {{- $parsed := include "biplane.toml" (dict "root" $ "text" $text) | fromJson -}}
     {{- if $parsed.Error }}{{ fail (printf "%s.settings is not TOML, or repeats a key that the chart sets: %s" $place $parsed.Error) }}{{ end -}}
-    {{- $_ := set $files (printf "%s-%s-%d.toml" $command $fullname $ordinal) $text -}}
+    {{- $_ := set $files (printf "%s-%s-%d.toml" $kind $fullname $ordinal) $text -}}
     {{- $_ := set $it "parsed" $parsed -}}
   {{- end -}}
   {{- if and (eq $kind "gateway") (not $it.parsed.listen) }}{{ fail (printf "%s.settings needs a [[listen]] table" $place) }}{{ end -}}

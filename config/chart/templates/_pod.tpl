@@ -71,7 +71,7 @@ spec:
   containers:
     - name: biplane
       {{- include "biplane.containerBasics" . | nindent 6 }}
-      args: [{{ .command }}, "/etc/biplane/config/{{ .command }}-$(POD_NAME).toml"]
+      args: [{{ .kind }}, "/etc/biplane/config/{{ .kind }}-$(POD_NAME).toml"]
       env:
         - { name: POD_NAME, valueFrom: { fieldRef: { fieldPath: metadata.name } } }
         {{- if and $isController $values.trial }}

@@ -114,7 +114,8 @@ fn lost_site(site: SiteName) -> Finding {
 fn lost_controller(MemberStatus { name, site, kind, .. }: &MemberStatus) -> Finding {
     let what = if *kind == ObserverKind::Standalone { "Observer" } else { "Controller" };
     let title = format!("{what} {name} is unreachable");
-    let unit = if *kind == ObserverKind::Standalone { "biplane-observer" } else { "biplane-node" };
+    let unit =
+        if *kind == ObserverKind::Standalone { "biplane-observer" } else { "biplane-controller" };
     let command = format!("systemctl status {unit}");
     let next =
         format!("on its host at site {site}, `{command}` shows whether it runs, and its log");

@@ -171,21 +171,14 @@ impl FileArgs {
     pub(super) fn write_new(
         &self,
         controller: &Member,
-        cluster_text: &str,
         tokens: &str,
         lineage: Lineage,
     ) -> Result<(), Failure> {
-        let node = node_toml(&controller.name, "cluster.toml", cluster_text);
+        let node = node_toml(&controller.name, "cluster.toml");
         authority_dir::replace(
             &self.out,
             &[(controller_file::NAME, &node, PUBLIC), ("tokens", tokens, SECRET)],
         )?;
-        controller_file::link_old_name(&self.out).map_err(|error| {
-            Failure::failed(
-                format!("{}: {error}", self.out.display()),
-                "name a new directory with --out",
-            )
-        })?;
         let token = with_lineage(&join_token(&entropy(16)[..16], controller.id), lineage) + "\n";
         authority_dir::replace(&self.out.join("data"), &[(BIRTH_TOKEN_FILE, &token, SECRET)])
     }
@@ -199,7 +192,6 @@ impl FileArgs {
             BUNDLE,
             CONTROLLER_KEY,
             CONTROLLER_CERTIFICATE,
-            controller_file::OLD_NAME,
             controller_file::NAME,
             "tokens",
         ];

@@ -75,7 +75,7 @@ struct AddressArgs {
     #[arg(long, value_name = "HOST")]
     address: Option<String>,
     /// Address for the other controllers
-    #[arg(long = "peer-address", alias = "member-address", value_name = "HOST:PORT", value_parser = address)]
+    #[arg(long = "peer-address", value_name = "HOST:PORT", value_parser = address)]
     member_address: Option<Address>,
     /// Address of its API
     #[arg(long, value_name = "HOST:PORT", value_parser = address)]
@@ -257,7 +257,7 @@ pub(super) async fn replace(
     let tokens = tokens(args.tokens.as_deref(), &authority, &active.cluster, &new)?;
     files.write(&authority, &active.cluster, &new, &text)?;
     files.check_trusted(reach, &authority, &active.member.name).await?;
-    files.write_new(&new, &text, &tokens, changes.lineage)?;
+    files.write_new(&new, &tokens, changes.lineage)?;
     let described = active.described(&text, &new);
     let body = ReplaceBody { version: active.version, text, hold, living, accept_site, reason };
     request(reach, CHANGES, &body, &files).await?;

@@ -36,7 +36,7 @@ pub(super) fn of_another_cluster(dir: &Path, backup: &Ledger) -> Option<String> 
 pub(super) fn differs_from_survivor(dir: &Path, survivor: &Path) -> Option<String> {
     let survivor = survivor.canonicalize().ok()?;
     let files = [
-        controller_file::find(&survivor.with_file_name(controller_file::OLD_NAME)),
+        controller_file::find(&survivor.with_file_name(controller_file::NAME)),
         controller_file::installed(),
     ];
     let mut nodes = files.iter().filter_map(|file| parse_node(file, &reach::read(file).ok()?).ok());

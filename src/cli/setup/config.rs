@@ -38,7 +38,7 @@ pub enum ConfigCommand {
     /// Print the active configuration, or an earlier one
     Show {
         /// Version to print [default: the active one]
-        #[arg(long, alias = "kept", value_name = "N")]
+        #[arg(long, value_name = "N")]
         version: Option<u64>,
         /// List the stored configurations instead
         #[arg(long, conflicts_with = "version")]

@@ -1,17 +1,10 @@
-//! The two names of a controller's file. Scripts and units of earlier releases use the old one.
+//! The two names of a controller's file. The systemd units of 0.4.0 name `node.toml`, and clusters
+//! of 0.2.0 have only that file.
 
 use std::path::{Path, PathBuf};
-use std::{fs, io};
 
 pub(crate) const NAME: &str = "controller.toml";
-pub(crate) const OLD_NAME: &str = "node.toml";
-
-/// Makes the file in `dir` available under its old name too.
-pub(crate) fn link_old_name(dir: &Path) -> io::Result<()> {
-    let old = dir.join(OLD_NAME);
-    // Some file systems have no links.
-    std::os::unix::fs::symlink(NAME, &old).or_else(|_| fs::copy(dir.join(NAME), &old).map(drop))
-}
+const OLD_NAME: &str = "node.toml";
 
 /// Returns `file`, or the file beside it with the other name if only that one exists.
 pub(crate) fn find(file: &Path) -> PathBuf {
@@ -21,7 +14,7 @@ pub(crate) fn find(file: &Path) -> PathBuf {
 
 /// Returns the file that the systemd unit reads.
 pub(crate) fn installed() -> PathBuf {
-    find(&Path::new("/etc/biplane").join(OLD_NAME))
+    find(&Path::new("/etc/biplane").join(NAME))
 }
 
 /// Returns a warning if the file with the other name differs from `text`, because a user may have
@@ -47,6 +40,8 @@ fn under_other_name(file: &Path) -> Option<PathBuf> {
 
 #[cfg(test)]
 mod tests {
+    use std::fs;
+
     use super::*;
 
     #[test]
@@ -64,11 +59,11 @@ mod tests {
     }
 
     #[test]
-    fn edit_under_the_old_name_changes_the_file() {
+    fn link_under_the_old_name_is_no_differing_copy() {
         let dir = tempfile::tempdir().unwrap();
         let file = dir.path().join(NAME);
         fs::write(&file, "one").unwrap();
-        link_old_name(dir.path()).unwrap();
+        std::os::unix::fs::symlink(NAME, dir.path().join(OLD_NAME)).unwrap();
         fs::write(dir.path().join(OLD_NAME), "two").unwrap();
         assert_eq!(fs::read_to_string(&file).unwrap(), "two");
         assert_eq!(differing_copy(&file, "two"), None);

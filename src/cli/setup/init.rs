@@ -18,7 +18,6 @@ use biplane_model::{Address, MemberId, MemberName, SiteName};
 use biplane_net::identity::{Authority, IdentityError, new_token};
 use biplane_runtime::clock::Clock;
 use biplane_storage::{BIRTH_TOKEN_FILE, birth_token};
-use toml::de::DeTable;
 
 use crate::setup::controller_file;
 
@@ -196,22 +195,15 @@ pub(crate) fn write_controller(
     writer.public(&format!("{name}/ca.crt"), &authority.issued.certificate)?;
     writer.secret(&format!("{name}/tokens"), tokens)?;
     writer.secret(&format!("{name}/data/{BIRTH_TOKEN_FILE}"), &format!("{birth}\n"))?;
-    let node =
-        node_toml(name, "../cluster.toml", options.cluster_toml.as_deref().unwrap_or_default());
-    writer.public(&format!("{name}/{}", controller_file::NAME), &node)?;
-    let dir = writer.dir.join(name.as_str());
-    controller_file::link_old_name(&dir).map_err(|error| writer.fault(dir, error))
+    let node = node_toml(name, "../cluster.toml");
+    writer.public(&format!("{name}/{}", controller_file::NAME), &node)
 }
 
 /// Returns the `controller.toml` of a controller whose files are in the same directory.
-pub(crate) fn node_toml(name: &MemberName, cluster_file: &str, cluster_text: &str) -> String {
-    // A cluster whose file has the old names may still have to run the previous release.
-    let top = DeTable::parse(cluster_text.trim_start_matches('\u{feff}'));
-    let is_old = top.is_ok_and(|top| top.get_ref().contains_key("members"));
-    let key = if is_old { "member" } else { "controller" };
+pub(crate) fn node_toml(name: &MemberName, cluster_file: &str) -> String {
     format!(
         "# A controller. docs/reference/configuration.md explains every key.\n\
-         {key} = \"{name}\"\ncluster = \"{cluster_file}\"\ndata_dir = \"data\"\nca = \"ca.crt\"\n\
+         controller = \"{name}\"\ncluster = \"{cluster_file}\"\ndata_dir = \"data\"\nca = \"ca.crt\"\n\
          certificate = \"member.crt\"\nkey = \"member.key\"\ntokens = \"tokens\"\n"
     )
 }
@@ -499,7 +491,6 @@ mod tests {
         for name in ["a", "b", "c"] {
             let file = dir.join(name).join("controller.toml");
             let node = parse_node(&file, &read(&format!("{name}/controller.toml"))).unwrap();
-            assert_eq!(read(&format!("{name}/node.toml")), fs::read_to_string(&file).unwrap());
             assert!(node.certificate.exists() && node.key.exists() && node.tokens.exists());
             assert!(node.data_dir.join(BIRTH_TOKEN_FILE).exists());
         }
@@ -569,12 +560,5 @@ mod tests {
         let faulty = InitOptions { cluster_toml: Some("cluster = 1".to_owned()), ..options(&dir) };
         assert!(matches!(init(&faulty), Err(InitError::Cluster(_))));
         assert!(!dir.exists());
-    }
-
-    #[test]
-    fn node_file_has_the_old_key_only_beside_a_cluster_file_with_old_names() {
-        let name = MemberName::new("a").unwrap();
-        assert!(node_toml(&name, "f", "members.a.id = 1").contains("\nmember = \"a\""));
-        assert!(node_toml(&name, "f", "controllers.a.id = 1").contains("\ncontroller = \"a\""));
     }
 }

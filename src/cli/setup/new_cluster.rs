@@ -21,7 +21,7 @@ pub struct InitArgs {
     dir: PathBuf,
     /// The controllers: NAME or NAME=HOST, separated by commas. Without hosts, all run on this machine. A host is an IP
     /// address or a DNS name, without a port; use --cluster-file for ports of your own
-    #[arg(long = "controllers", alias = "members", value_name = "LIST")]
+    #[arg(long = "controllers", value_name = "LIST")]
     #[arg(value_delimiter = ',', default_value = "a,b,c")]
     members: Vec<String>,
     /// The sites of the controllers, in the same order

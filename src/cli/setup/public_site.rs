@@ -356,8 +356,6 @@ route = "db"
 fn use_installed_paths(writer: &Writer<'_>, controller: &NewMember) -> Result<(), InitError> {
     let path = writer.dir.join(controller.name.as_str()).join(controller_file::NAME);
     let edited = fs::read_to_string(&path).and_then(|text| {
-        // No script of an earlier release uses this layout.
-        fs::remove_file(path.with_file_name(controller_file::OLD_NAME))?;
         let text = text.replace("\"../cluster.toml\"", "\"cluster.toml\"");
         fs::write(&path, text.replace("data_dir = \"data\"", "data_dir = \"/var/lib/biplane\""))
     });

@@ -10,8 +10,6 @@ use tracing_subscriber::fmt::MakeWriter;
 use tracing_subscriber::layer::SubscriberExt as _;
 use tracing_subscriber::util::SubscriberInitExt as _;
 
-use super::log_targets::with_current_targets;
-
 /// The format of log lines.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "lowercase")]
@@ -44,13 +42,29 @@ pub enum LoggingError {
 /// Installs the process's logger. Call it once. `filter` is a level (`error`, `warn`, `info`,
 /// `debug`, `trace`), or levels by target, such as `info,raft=debug`.
 pub fn init_logging(format: LogFormat, filter: &str) -> Result<(), LoggingError> {
-    let filter = parse(filter)?;
-    let registry = tracing_subscriber::registry().with(filter);
+    let registry = tracing_subscriber::registry().with(parse(filter)?);
     let installed = match format {
         LogFormat::Text => registry.with(text_layer(io::stderr)).try_init(),
         LogFormat::Json => registry.with(json_layer(io::stderr)).try_init(),
     };
-    installed.map_err(|error| LoggingError::Twice(error.to_string()))
+    installed.map_err(|error| LoggingError::Twice(error.to_string()))?;
+    warn_of_unknown_targets(filter);
+    Ok(())
+}
+
+/// Returns the targets in `filter` that look like Biplane's, but that no line has.
+fn unknown_targets(filter: &str) -> impl Iterator<Item = &str> {
+    let targets = filter.split(',').filter_map(|part| Some(part.rsplit_once('=')?.0.trim()));
+    targets.filter(|target| target.starts_with("biplane::") || target.starts_with("biplane_edge"))
+}
+
+/// An unknown target is no error, because a log filter must not keep a controller from starting.
+fn warn_of_unknown_targets(filter: &str) {
+    for target in unknown_targets(filter) {
+        tracing::warn!(
+            "`{target}` in the log filter selects nothing: write the target that a line shows, such as `biplane_gateway`"
+        );
+    }
 }
 
 fn parse(filter: &str) -> Result<EnvFilter, LoggingError> {
@@ -68,9 +82,12 @@ fn parse(filter: &str) -> Result<EnvFilter, LoggingError> {
             return Err(wrong(format!("`{level}` is not a level")));
         }
     }
-    EnvFilter::builder()
-        .parse(with_current_targets(filter))
-        .map_err(|error| wrong(error.to_string()))
+    let mut directives = filter.split(',').map(str::trim).collect::<Vec<_>>();
+    if unknown_targets(filter).next().is_some() {
+        // The filter itself could hide the warning about it.
+        directives.push(concat!(module_path!(), "=warn"));
+    }
+    EnvFilter::builder().parse(directives.join(",")).map_err(|error| wrong(error.to_string()))
 }
 
 type Registry<F> = tracing_subscriber::layer::Layered<F, tracing_subscriber::Registry>;
@@ -216,12 +233,24 @@ mod tests {
     }
 
     #[test]
+    fn unknown_target_gets_a_warning_that_the_filter_cannot_hide() {
+        for (filter, warnings) in [
+            ("biplane::edge=debug", 1),
+            ("off, biplane_edge::actuate=debug,biplane::runtime=trace", 2),
+            ("info,biplane=debug,biplane_gateway=trace,raft=debug", 0),
+        ] {
+            let lines = capture::logged(filter, || warn_of_unknown_targets(filter));
+            assert_eq!(lines.len(), warnings, "{filter}: {lines:?}");
+        }
+    }
+
+    #[test]
     fn mistyped_level_is_refused_with_example() {
         for bad in ["inf", "info,raft=loud", "", "info,,raft=debug", "raft[{=debug"] {
             let error = parse(bad).expect_err(bad).to_string();
             assert!(error.contains("for example `info`"), "{bad}: {error}");
         }
-        for good in ["info", "WARN", "off", "info,raft=debug", "biplane::edge=trace, warn"] {
+        for good in ["info", "WARN", "off", "info,raft=debug", "biplane_io=trace, warn"] {
             parse(good).expect(good);
         }
     }

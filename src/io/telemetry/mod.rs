@@ -8,7 +8,6 @@
 
 mod comparison;
 mod event;
-mod log_targets;
 mod logging;
 mod metrics;
 pub mod names;

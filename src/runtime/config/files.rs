@@ -39,7 +39,7 @@ use super::secondaries::{SecondarySettings, read_secondaries};
 pub struct LogSettings {
     /// Whether to log in JSON.
     pub json: bool,
-    /// A filter, for example `info` or `info,biplane::edge=debug`.
+    /// A filter, for example `info` or `info,biplane_gateway=debug`.
     pub filter: String,
 }
 
@@ -522,7 +522,7 @@ pub(super) fn read_log(top: &Section<'_>) -> LogSettings {
     LogSettings { json, filter: filter.unwrap_or(default.filter) }
 }
 
-/// Parses a log level or a filter such as `info,biplane::edge=debug`. Common synonyms for levels
+/// Parses a log level or a filter such as `info,biplane_gateway=debug`. Common synonyms for levels
 /// are accepted too.
 fn log_level(text: &str) -> Result<String, String> {
     const LEVELS: [(&str, &str); 13] = [

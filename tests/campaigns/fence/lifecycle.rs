@@ -26,10 +26,10 @@ fn lose_disk(world: &mut World, node: usize) -> Result<(), String> {
     std::fs::remove_dir_all(&data).map_err(|error| format!("{}: {error}", data.display()))
 }
 
-/// Waits until `member list` shows a controller in this state.
+/// Waits until `controller list` shows a controller in this state.
 fn is_listed(world: &World, node: usize, state: &str) -> Result<(), String> {
     try_until(LIMIT, || {
-        let list = world.files.run(&["member", "list"])?;
+        let list = world.files.run(&["controller", "list"])?;
         let is_it = |line: &str| {
             let mut words = line.split_whitespace();
             words.next() == Some(NODES[node]) && words.any(|word| word.starts_with(state))
@@ -44,7 +44,7 @@ pub(crate) fn admit(world: &mut World, node: usize) -> Result<(), String> {
     is_listed(world, node, "lost")?;
     let (out, authority) = (path(world, "replaced"), world.files.cluster().display().to_string());
     let options = ["--hold", "--no-wait", "--authority", &authority, "--out", &out];
-    retry_command(world, &[&["member", "replace", NODES[node]], &options[..]].concat())?;
+    retry_command(world, &[&["controller", "replace", NODES[node]], &options[..]].concat())?;
     world.homes[node] = out.into();
     world.start_node(node)?;
     is_listed(world, node, "learner")
@@ -52,7 +52,7 @@ pub(crate) fn admit(world: &mut World, node: usize) -> Result<(), String> {
 
 /// Promotes the learner to a voter. The command returns once the old controller has left.
 pub(crate) fn promote(world: &World, node: usize) -> Result<(), String> {
-    retry_command(world, &["member", "promote", NODES[node]]).map(drop)
+    retry_command(world, &["controller", "promote", NODES[node]]).map(drop)
 }
 
 /// Creates a token for a second operator, and then a backup that includes it.

@@ -137,7 +137,7 @@ impl World {
 
     pub(crate) fn start_node(&mut self, node: usize) -> Result<(), String> {
         let launcher = self.preloads[node].command(Host::Node(node), true);
-        let file = self.homes[node].join("node.toml");
+        let file = self.homes[node].join("controller.toml");
         self.nodes[node] = Some(self.files.start(launcher, &["node"], &file, NODES[node])?);
         Ok(())
     }

@@ -119,7 +119,7 @@ client() {
 # Writes the files of three controllers, an observer, a gateway and an agent into $work/site.
 new_cluster() {
     rm -rf "$work/site" && mkdir "$work/site" && cd "$work/site" || exit 1
-    quietly "$program" init template --members a=127.0.0.1,b=127.0.0.2,c=127.0.0.3
+    quietly "$program" init template --controllers a=127.0.0.1,b=127.0.0.2,c=127.0.0.3
     cat template/cluster.toml - >cluster.toml <<'END'
 [observers.probe-1]
 id = 101
@@ -155,7 +155,7 @@ start_others() {
     local name
     others=()
     for name in b c; do
-        nsenter --net="$work/net" "$program" node "$work/site/prod/$name/node.toml" &>>"$work/logs/$name" &
+        nsenter --net="$work/net" "$program" controller "$work/site/prod/$name/controller.toml" &>>"$work/logs/$name" &
         others+=($!)
     done
 }

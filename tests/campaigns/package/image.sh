@@ -1,7 +1,7 @@
 # shellcheck shell=bash disable=SC2154
 # Builds the container image, and runs each role in it. The command `podman` is the real one, or chroot-engine.
 
-ROLES=(node observer gateway agent)
+ROLES=(controller observer gateway agent)
 
 use_chroot() {
     ln -s "$here/chroot-engine" "$engine/bin/podman"
@@ -45,7 +45,7 @@ state() {
 health() {
     local command
     command=$(block packages 'podman healthcheck')
-    on_engine "${command/biplane-node/biplane-$1}"
+    on_engine "${command/biplane-controller/biplane-$1}"
 }
 
 # run_container ROLE: runs the guide's `podman run` command, with the directories and arguments of
@@ -53,7 +53,7 @@ health() {
 run_container() {
     local command
     command=$(block packages 'podman run' | sed -n '/^podman run/,$p')
-    [ "$1" = node ] || command=$(sed "s|/srv/biplane|/srv/$1|g; s|node|$1|g; s|controller|$1|g; s|--cap-add [a-z_]*||" <<<"$command")
+    [ "$1" = controller ] || command=$(sed "s|/srv/biplane|/srv/$1|g; s|controller|$1|g; s|--cap-add [a-z_]*||" <<<"$command")
     quietly on_engine "$command"
 }
 
@@ -153,9 +153,9 @@ test_image() {
     step "image, $1: a new container has the data"
     all_roles stops
     stop_others
-    run_container node
+    run_container controller
     has_data written-in-a-container
-    stops node
+    stops controller
     umount /srv
     engine=''
 }

@@ -1,7 +1,7 @@
 # shellcheck shell=bash disable=SC2154,SC2016
 # Installs the Debian package and the tarball, and runs their units under systemd.
 
-UNITS=(biplane-node biplane-observer biplane-gateway biplane-agent)
+UNITS=(biplane-controller biplane-observer biplane-gateway biplane-agent)
 
 # Installs the package with dpkg alone, on a minimal system without systemd. That system must
 # already satisfy the package's dependencies.
@@ -47,7 +47,7 @@ fingerprint() {
 # has_manual PREFIX
 has_manual() {
     local command
-    for command in biplane "${UNITS[@]/node/controller}"; do
+    for command in biplane "${UNITS[@]}"; do
         contains "$(on_host "zcat $1/share/man/man1/$command.1.gz")" ".TH $command 1"
     done
     equal "$(on_host "set +eu; . $1/share/bash-completion/completions/biplane
@@ -77,23 +77,24 @@ package_installs() {
     quietly on_host 'dpkg --verify biplane'
     equal "$said" ''
     has_manual /usr
-    cmp "$tree/config/biplane-node.service" "/proc/$init/root/usr/lib/systemd/system/biplane-node.service"
+    cmp "$tree/config/biplane-controller.service" "/proc/$init/root/usr/lib/systemd/system/biplane-controller.service"
 
     start_others
-    set_up deployment biplane-node
+    set_up deployment biplane-controller
     set_up deployment biplane-observer
     set_up deployment biplane-gateway
     set_up agents biplane-agent
-    contains "$(shows biplane-node FragmentPath)" /lib/systemd/system/
-    equal "$(on_host "stat -c %U /proc/$(shows biplane-node MainPID)")" biplane
+    equal "$(shows biplane-node Id)" biplane-controller.service
+    contains "$(shows biplane-controller FragmentPath)" /lib/systemd/system/
+    equal "$(on_host "stat -c %U /proc/$(shows biplane-controller MainPID)")" biplane
     all_roles_serve
     write_data written-before-the-upgrade
 
     # Check where the controller may write: as its user, and in the mount namespace of its unit.
     local as_controller
-    as_controller="nsenter -t $(shows biplane-node MainPID) -m setpriv --reuid biplane --regid biplane --clear-groups"
+    as_controller="nsenter -t $(shows biplane-controller MainPID) -m setpriv --reuid biplane --regid biplane --clear-groups"
     on_host "$as_controller cp /etc/biplane/cluster.toml /var/backups/biplane/backup"
-    exits 1 on_host "nsenter -t $(shows biplane-node MainPID) -m touch /var/backups/other"
+    exits 1 on_host "nsenter -t $(shows biplane-controller MainPID) -m touch /var/backups/other"
 }
 
 package_upgrades() {
@@ -108,12 +109,12 @@ package_upgrades() {
     if [ "$quick" = no ]; then
         quietly on_host 'needrestart -l -r a'
         contains "$said" 'being deferred'
-        contains "$said" biplane-node
+        contains "$said" biplane-controller
     fi
     equal "$(each MainPID)" "$before"
     equal "$(each NeedDaemonReload)" 'no no no no'
     equal "$(on_host 'stat -c %a /var/backups/biplane')" 770
-    runs biplane-node '/usr/bin/biplane (deleted)'
+    runs biplane-controller '/usr/bin/biplane (deleted)'
 
     quietly on_host "$(block packages 'systemctl restart')"
     for unit in "${UNITS[@]}"; do
@@ -136,11 +137,11 @@ package_is_removed() {
     quietly on_host "$(block packages 'apt install')"
     equal "$(each UnitFileState)" 'enabled enabled enabled enabled'
     equal "$(fingerprint)" "$before"
-    on_host 'systemctl start biplane-node'
+    on_host 'systemctl start biplane-controller'
     has_data written-before-the-upgrade
 
     step "package: purge, and install again"
-    on_host 'systemctl stop biplane-node; systemctl -q enable biplane-gateway.socket'
+    on_host 'systemctl stop biplane-controller; systemctl -q enable biplane-gateway.socket'
     before=$(fingerprint)
     apt_command 'apt purge biplane'
     contains "$said" 'keeps its data'
@@ -151,7 +152,7 @@ package_is_removed() {
     quietly on_host "$(block packages 'apt install')"
     equal "$(each UnitFileState)" 'disabled disabled disabled disabled'
     equal "$(fingerprint)" "$before"
-    on_host 'systemctl start biplane-node'
+    on_host 'systemctl start biplane-controller'
     has_data written-before-the-upgrade
     start_others
     await ask_controller /readyz
@@ -160,19 +161,19 @@ package_is_removed() {
 
 # ends_with CODE: starts the controller's unit with a program that only exits.
 ends_with() {
-    on_host "mkdir -p /run/systemd/system/biplane-node.service.d
-        printf '[Service]\nExecStart=\nExecStart=/bin/sh -c \"exit $1\"\n' >/run/systemd/system/biplane-node.service.d/exit.conf
-        systemctl daemon-reload; systemctl restart --no-block biplane-node"
+    on_host "mkdir -p /run/systemd/system/biplane-controller.service.d
+        printf '[Service]\nExecStart=\nExecStart=/bin/sh -c \"exit $1\"\n' >/run/systemd/system/biplane-controller.service.d/exit.conf
+        systemctl daemon-reload; systemctl restart --no-block biplane-controller"
 }
 
 controller_unit() {
     step "unit: starts without the directory for backups, and restarts after exit code 1, not after 78"
-    on_host 'rm -r /var/backups/biplane; systemctl restart biplane-node'
+    on_host 'rm -r /var/backups/biplane; systemctl restart biplane-controller'
     ends_with 78
-    await prints '^failed$' shows biplane-node ActiveState
-    equal "$(shows biplane-node ExecMainStatus) $(shows biplane-node NRestarts)" '78 0'
+    await prints '^failed$' shows biplane-controller ActiveState
+    equal "$(shows biplane-controller ExecMainStatus) $(shows biplane-controller NRestarts)" '78 0'
     ends_with 1
-    await prints '^[1-9]' shows biplane-node NRestarts
+    await prints '^[1-9]' shows biplane-controller NRestarts
 }
 
 test_tarball() {
@@ -183,16 +184,16 @@ test_tarball() {
     quietly on_host "$(block packages 'tar -x')"
     has_manual /usr/local
     start_others
-    set_up deployment biplane-node
-    runs biplane-node /usr/local/bin/biplane
+    set_up deployment biplane-controller
+    runs biplane-controller /usr/local/bin/biplane
     write_data written-from-the-tarball
     stop_others
 
     upload second
     quietly on_host "$(block packages 'tar -x')"
-    runs biplane-node '/usr/local/bin/biplane (deleted)'
-    on_host 'systemctl restart biplane-node'
-    runs biplane-node /usr/local/bin/biplane
+    runs biplane-controller '/usr/local/bin/biplane (deleted)'
+    on_host 'systemctl restart biplane-controller'
+    runs biplane-controller /usr/local/bin/biplane
     has_data written-from-the-tarball
     power_off
 }

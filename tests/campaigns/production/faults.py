@@ -24,7 +24,7 @@ PROCESSES = {
     "api": Process("shop-api", "8081"),
     "postgresql": Process("postgresql@15-main", "5432", calls="5432"),
     "agent": Process("biplane-database-agent", "7470", calls="7470", whom="main"),
-    "controller": Process("biplane-node", "53, 7400, 7410", calls="7410"),
+    "controller": Process("biplane-controller", "53, 7400, 7410", calls="7410"),
     "alertmanager": Process("prometheus-alertmanager", "9093"),
 }
 

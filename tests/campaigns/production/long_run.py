@@ -20,7 +20,7 @@ CERTIFICATE_SECONDS = 900
 KEPT_KEYS = 10_000
 FILLERS = [f"filler{number}" for number in range(8)]
 REPORT_SECONDS = 300
-UNITS = {"biplane-node": "/var/lib/biplane /var/backups/biplane", "biplane-gateway": "/var/lib/biplane-gateway/", "biplane-database-agent": "/var/lib/biplane-agent/"}
+UNITS = {"biplane-controller": "/var/lib/biplane /var/backups/biplane", "biplane-gateway": "/var/lib/biplane-gateway/", "biplane-database-agent": "/var/lib/biplane-agent/"}
 # A figure has levelled off if its peak in the last quarter exceeds that of the quarter before by at most a tenth, and this much.
 SLACK = {"memory, kB": 2_048, "disk, kB": 1_024, "open files": 10, "log, bytes a sample": 20_000}
 
@@ -106,7 +106,7 @@ class Chores:
 def sample(deployment, logged):
     """Yields each process and figure with its value. `logged` has the size of each log at the last sample."""
     for site, (unit, directories) in itertools.product(SITE_OF.values(), UNITS.items()):
-        if site == "third" and unit != "biplane-node":
+        if site == "third" and unit != "biplane-controller":
             continue
         # A backup takes much memory for a moment. The median of three readings keeps that chance out of the quarters' peaks.
         script = f"""pid=$(systemctl show --value -p MainPID {unit})
@@ -173,7 +173,7 @@ def prove(deployment, users, seconds):
     require(not users.errors and not missing, f"{len(users.errors)} acts failed: {users.errors[:8]}; missing: {missing[:8]}")
     require(not chores.errors, f"{len(chores.errors)} commands failed: {chores.errors[:8]}")
     for site in SITE_OF.values():
-        require("journal cannot be written" not in deployment.on(site, "journalctl -o cat -u biplane-node"), "`journal_mib` is too low to be tested")
+        require("journal cannot be written" not in deployment.on(site, "journalctl -o cat -u biplane-controller"), "`journal_mib` is too low to be tested")
     require(len(serials) > 1 and moves, "the run was too short for a renewal and a scheduled drill")
     require(chores.done["move_filler"] == KEPT_KEYS, "the history must be full after half of the run: make it longer")
     return passed

@@ -45,7 +45,7 @@ class Pager:
             file.write(f'[notify.pager]\nwebhook = "{url}"\nformat = "pagerduty"\n')
         for site in SITE_OF.values():
             deployment.on(site, """echo key | install -m 640 -g biplane /dev/stdin /etc/biplane/pager.key
-                printf '[notify.pager]\\ntoken = "pager.key"\\n' >> /etc/biplane/controller.toml; systemctl restart biplane-node""")
+                printf '[notify.pager]\\ntoken = "pager.key"\\n' >> /etc/biplane/controller.toml; systemctl restart biplane-controller""")
             deployment.settle()
         deployment.biplane("config apply prod/cluster.toml --yes")
 
@@ -133,7 +133,7 @@ def reboots(deployment, browsers, pager):
     for name, site in SITE_OF.items():
         deployment.settle()
         deployment.shell(before.replace("work a ", f"work {name} "))
-        deployment.on(site, "systemctl stop biplane-gateway biplane-database-agent biplane-node", code=None)
+        deployment.on(site, "systemctl stop biplane-gateway biplane-database-agent biplane-controller", code=None)
         with power_loss(deployment, site):
             time.sleep(40)
             require(browsers.are_served(3), f"users fail while {name} is off")
@@ -146,8 +146,8 @@ def reboots(deployment, browsers, pager):
 def upgrade(deployment, browsers, pager):
     """Restarts the processes in the order of the guide to upgrades."""
     began = time.time()
-    for commands in "systemctl restart biplane-node", "systemctl kill --kill-whom=main --signal=USR2 biplane-gateway", RESTART_AGENT:
-        for site in SITE_OF.values() if "node" in commands else ("west", "east"):
+    for commands in "systemctl restart biplane-controller", "systemctl kill --kill-whom=main --signal=USR2 biplane-gateway", RESTART_AGENT:
+        for site in SITE_OF.values() if "controller" in commands else ("west", "east"):
             deployment.on(site, commands)
             time.sleep(10)
             deployment.settle()

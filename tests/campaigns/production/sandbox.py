@@ -4,7 +4,7 @@ from pyharness.steps import require
 
 SECRETS = "/etc/biplane/member.key /etc/biplane/tokens /var/lib/biplane"
 # systemd gives a command for a reload all the limits of its unit.
-TRY = r"""controller=$(systemctl show --value --property MainPID biplane-node)
+TRY = r"""controller=$(systemctl show --value --property MainPID biplane-controller)
 cat > /run/try-secrets <<END
 for path in /etc/biplane/gateway.token %s /proc/$controller/root/etc/biplane/member.key /proc/$controller/mem; do
     (exec < \$path) 2> /dev/null && echo \$path

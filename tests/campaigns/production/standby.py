@@ -68,7 +68,7 @@ def cut_ends_without_biplane(deployment):
     cut.expect_cut(deployment, "beside NAT")
     time.sleep(4)
     require(not gets_through(), "the cut has not lasted")
-    units = "biplane-node biplane-gateway biplane-database-agent"
+    units = "biplane-controller biplane-gateway biplane-database-agent"
     began = time.monotonic()
     # A killed process would be restarted, and could end the cut itself.
     for site in standby, *hosts:

@@ -33,7 +33,7 @@ impl Files {
         let mut files = Self { dir, cluster: String::new(), node: String::new() };
         assert!(files.run(&["init", "prod"]).0);
         (files.cluster, files.node) =
-            (files.read("prod/cluster.toml"), files.read("prod/a/node.toml"));
+            (files.read("prod/cluster.toml"), files.read("prod/a/controller.toml"));
         files
     }
 
@@ -54,7 +54,7 @@ impl Files {
         let token = if url.contains("${token}") { "token = 'token'" } else { "" };
         let secret = secret.map_or("", |_| "secret = 'secret'");
         self.write(
-            "prod/a/node.toml",
+            "prod/a/controller.toml",
             &format!("{}\n[notify.chat]\n{token}\n{secret}\n", self.node),
         );
     }
@@ -68,7 +68,7 @@ impl Files {
     }
 
     fn test(&self) -> (bool, String) {
-        self.run(&["notify", "test", "chat", "--node", "prod/a/node.toml"])
+        self.run(&["notify", "test", "chat", "--controller", "prod/a/controller.toml"])
     }
 
     /// Starts the mock, and returns it with the start of its URLs.
@@ -169,7 +169,7 @@ fn config_check_names_settings_that_do_not_work_as_they_seem() {
         (&feishu, "", None),
     ] {
         files.receiver(url, settings, secret);
-        let output = check("prod/cluster.toml") + &check("prod/a/node.toml");
+        let output = check("prod/cluster.toml") + &check("prod/a/controller.toml");
         assert!(!output.contains("notify"), "{output}");
     }
     for (url, settings, secret, shown) in [
@@ -182,7 +182,7 @@ fn config_check_names_settings_that_do_not_work_as_they_seem() {
         (&dingtalk.replace("oapi.", "private."), "", None, "write format = \"dingtalk\""),
     ] {
         files.receiver(url, settings, secret);
-        let output = check("prod/cluster.toml") + &check("prod/a/node.toml");
+        let output = check("prod/cluster.toml") + &check("prod/a/controller.toml");
         assert!(output.contains(shown) && !output.contains(KEY), "{shown}: {output}");
     }
 }

@@ -92,7 +92,7 @@ fn world() -> World {
         text.push_str("[notify.pager]\nwebhook = \"http://127.0.0.1:9/hook\"\n");
         std::fs::write(&file, text).unwrap();
         for node in NODES {
-            let file = world.file(&format!("{node}/node.toml"));
+            let file = world.file(&format!("{node}/controller.toml"));
             let text = std::fs::read_to_string(&file).unwrap();
             std::fs::write(&file, text + "\n[devices.rack]\nprogram = [\"/bin/false\"]\n").unwrap();
         }
@@ -258,7 +258,7 @@ fn another_ca() -> Vec<u8> {
     let dir = TestDir::new();
     let new = dir.path().join("other");
     let mut init = std::process::Command::new(BIPLANE);
-    let made = init.arg("init").arg(&new).args(["--members", "a,b,c"]).output().unwrap();
+    let made = init.arg("init").arg(&new).args(["--controllers", "a,b,c"]).output().unwrap();
     assert!(made.status.success(), "{made:?}");
     std::fs::read(new.join("ca.crt")).unwrap()
 }

@@ -80,7 +80,8 @@ impl Outside {
 
 fn append_to_node_files(world: &World, text: &str) {
     for node in NODES {
-        let file = fs::File::options().append(true).open(world.file(&format!("{node}/node.toml")));
+        let file =
+            fs::File::options().append(true).open(world.file(&format!("{node}/controller.toml")));
         file.unwrap().write_all(text.as_bytes()).unwrap();
     }
 }

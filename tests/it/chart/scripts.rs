@@ -13,7 +13,7 @@ const BIRTH: &str = "env MEMBER=a DATA_DIR=prod/a/data sh config/chart/files/bir
 fn empty_volume_waits_for_a_token_and_a_used_one_takes_none() {
     in_own_namespaces(|| {
         let desk = Desk::new();
-        desk.run("biplane init prod --members a; mv prod/a/data/birth-token .");
+        desk.run("biplane init prod --controllers a; mv prod/a/data/birth-token .");
         let wait = || {
             let mut waiting = Running::start(&mut desk.command(&format!("exec {BIRTH} wait")));
             waiting.wait_for_line("biplane controller replace a", LIMIT);
@@ -25,8 +25,9 @@ fn empty_volume_waits_for_a_token_and_a_used_one_takes_none() {
         desk.run(&format!("{BIRTH} put <birth-token"));
         assert!(waiting.ended(LIMIT).success());
 
-        let mut node = Running::start(&mut desk.command("exec biplane node prod/a/node.toml"));
-        until(LIMIT, || desk.output("biplane --dir prod member list"));
+        let mut node =
+            Running::start(&mut desk.command("exec biplane controller prod/a/controller.toml"));
+        until(LIMIT, || desk.output("biplane --dir prod controller list"));
         node.kill();
         assert_eq!(desk.run(&format!("{BIRTH} wait")), "");
         desk.refuses(&format!("{BIRTH} put <birth-token"), "is not empty");
@@ -41,8 +42,9 @@ fn empty_volume_waits_for_a_token_and_a_used_one_takes_none() {
 fn restored_store_reaches_an_empty_volume_whole_or_not_at_all() {
     in_own_namespaces(|| {
         let desk = Desk::new();
-        desk.run("biplane init prod --members a");
-        let mut old = Running::start(&mut desk.command("exec biplane node prod/a/node.toml"));
+        desk.run("biplane init prod --controllers a");
+        let mut old =
+            Running::start(&mut desk.command("exec biplane controller prod/a/controller.toml"));
         // A new cluster logs the text of its file a moment after the configuration.
         let backup = "biplane --dir prod backup shop.backup; biplane backup --check --show-config shop.backup";
         until(LIMIT, || desk.output(backup));
@@ -77,7 +79,8 @@ fn restored_store_reaches_an_empty_volume_whole_or_not_at_all() {
         assert_eq!(desk.run("ls new/a/data"), "audit\nbiplane.redb\n");
         desk.refuses(&format!("{unpack} <whole"), "is not empty");
 
-        let _new = Running::start(&mut desk.command("exec biplane node new/a/node.toml"));
+        let _new =
+            Running::start(&mut desk.command("exec biplane controller new/a/controller.toml"));
         for (secret, command) in [("viewer", "upgrade check"), ("admin", "thaw --all")] {
             desk.run(&format!("grep -A4 biplane-{secret}-token new/a/secrets.yaml | awk 'END {{ print $1 }}' >new/token"));
             until(LIMIT, || desk.output(&format!("biplane --dir new {command}")));
@@ -94,7 +97,7 @@ fn change_without_a_restart_passes_during_an_outage_and_a_switchover() {
             r#"biplane init prod; mkdir hooks installed
                printf '#!/bin/sh\nexec sleep 300\n' | install /dev/stdin hooks/slow
                printf '[groups.web.hooks]\nbefore = ["%s"]\nbefore_timeout = "5m"\n' $PWD/hooks/slow >>prod/cluster.toml
-               sed -i "1i exec = ['$PWD/hooks']" prod/?/node.toml"#,
+               sed -i "1i exec = ['$PWD/hooks']" prod/?/controller.toml"#,
         );
         let _planes =
             ["127.0.0.11:7490", "127.0.0.12:7490"].map(|at| TcpListener::bind(at).unwrap());
@@ -102,7 +105,9 @@ fn change_without_a_restart_passes_during_an_outage_and_a_switchover() {
             r#"sed -i -e 's/^kind = "http"/kind = "tcp"/' -e '/^path = /d' prod/cluster.toml"#,
         );
         let mut nodes = ["a", "b", "c"].map(|name| {
-            Running::start(&mut desk.command(&format!("exec biplane node prod/{name}/node.toml")))
+            Running::start(
+                &mut desk.command(&format!("exec biplane controller prod/{name}/controller.toml")),
+            )
         });
         until(LIMIT, || desk.output("biplane --dir prod config show"));
         nodes[2].kill();
@@ -111,8 +116,8 @@ fn change_without_a_restart_passes_during_an_outage_and_a_switchover() {
         desk.run("biplane --dir prod upgrade check");
 
         let job = "BIPLANE_DIR=prod INSTALLED_DIR=installed NEW_POD=new RESTART=a TURN_SECONDS=0 \
-                   sh config/chart/files/check-upgrade node.toml";
-        desk.run("{ cat prod/a/node.toml; printf '[backup]\\ndirectory = \"node.toml\"\\n'; } >node.toml");
+                   sh config/chart/files/check-upgrade controller.toml";
+        desk.run("{ cat prod/a/controller.toml; printf '[backup]\\ndirectory = \"controller.toml\"\\n'; } >controller.toml");
         let first = desk.run(job);
         assert!(first.contains("first installation") && first.contains("warning: "), "{first}");
         // An older chart has left no digest.
@@ -139,7 +144,9 @@ fn of_three_sites_that_upgrade_together_only_one_restarts() {
         desk.run(r#"biplane init prod; printf '[timing]\nobserver_silence = "5m"\n' >>prod/cluster.toml"#);
         let names = ["a", "b", "c"];
         let nodes = names.map(|name| {
-            Running::start(&mut desk.command(&format!("exec biplane node prod/{name}/node.toml")))
+            Running::start(
+                &mut desk.command(&format!("exec biplane controller prod/{name}/controller.toml")),
+            )
         });
         for name in names {
             until(LIMIT, || {
@@ -149,7 +156,7 @@ fn of_three_sites_that_upgrade_together_only_one_restarts() {
         desk.refuses("biplane --dir prod upgrade check --restart d", "name one of a, b, c");
         let script =
             "export BIPLANE_DIR=prod TURNS=3 TURN_SECONDS=12; sh config/chart/files/check-upgrade";
-        desk.refuses(&format!("echo typo = 1 >node.toml; {script} node.toml"), "typo");
+        desk.refuses(&format!("echo typo = 1 >controller.toml; {script} controller.toml"), "typo");
 
         // A controller that passes the check stops, and does not come back.
         let mut sites = [0, 1, 2].map(|turn| {

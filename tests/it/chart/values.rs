@@ -6,14 +6,14 @@ use crate::process::require_programs;
 #[test]
 fn init_accepts_host_names_and_keeps_birth_tokens_out_of_manifests() {
     let desk = Desk::new();
-    let members = "--members a=A.example.com,b=198.51.100.10,c=2001:db8::10";
+    let members = "--controllers a=A.example.com,b=198.51.100.10,c=2001:db8::10";
     let output = desk.run(&format!("biplane init prod --kubernetes {members}"));
     assert!(output.lines().all(|line| line.len() <= 80), "{output}");
     assert_eq!(output.matches("config/chart/first-start prod/").count(), 3, "{output}");
     desk.run(
         "grep -Fx 'peer = \"a.example.com:7410\"' prod/cluster.toml
          grep -Fx 'dns = \"[2001:db8::10]:53\"' prod/cluster.toml
-         biplane config check --strict prod/{a,b,c}/node.toml
+         biplane config check --strict prod/{a,b,c}/controller.toml
          [ $(stat -c %a prod/a/secrets.yaml) = 600 ]",
     );
     let holders = desk.run(
@@ -27,11 +27,11 @@ fn init_accepts_host_names_and_keeps_birth_tokens_out_of_manifests() {
     assert_eq!(tracked, public.map(|name| format!("prod/{name}\n")).concat());
 
     desk.refuses(
-        "biplane init x --kubernetes --members a=192.0.2.10,b,c",
+        "biplane init x --kubernetes --controllers a=192.0.2.10,b,c",
         "controller `b` has no address",
     );
     desk.refuses(
-        "biplane init x --kubernetes --members a=127.0.0.1 --sites east",
+        "biplane init x --kubernetes --controllers a=127.0.0.1 --sites east",
         "controller `a` has no address",
     );
     desk.refuses("biplane init x --namespace shop", "--kubernetes");

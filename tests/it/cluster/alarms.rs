@@ -108,7 +108,7 @@ fn asking(pager: &Pager) -> World {
         std::fs::write(world.file("pager.secret"), format!("{SECRET}\n")).unwrap();
         let log = world.file("told.log");
         for node in NODES {
-            let file = world.file(&format!("{node}/node.toml"));
+            let file = world.file(&format!("{node}/controller.toml"));
             let text = std::fs::read_to_string(&file).unwrap();
             let more = format!(
                 "\n[notify.pager]\nsecret = \"../pager.secret\"\n[notify.script]\n\

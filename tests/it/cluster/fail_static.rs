@@ -52,7 +52,7 @@ fn assert_cli_reports_lost_quorum(world: &World) {
         ": c reaches 1 of 3 controllers, including itself, and 2 are needed\n",
         "no switchover or configuration change is possible",
         "DNS and gateways continue with the routes below",
-        "1. run `systemctl start biplane-node` on their hosts",
+        "1. run `systemctl start biplane-controller` on their hosts",
         "shop   east",
         "nothing was changed",
     ] {

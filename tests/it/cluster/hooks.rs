@@ -22,7 +22,7 @@ pub(super) fn install(world: &World, name: &str, script: &str) {
     let text = fs::read_to_string(&cluster).unwrap();
     fs::write(&cluster, text.replace("/HOOKS", &dir.display().to_string())).unwrap();
     for node in NODES {
-        let file: PathBuf = world.file(&format!("{node}/node.toml"));
+        let file: PathBuf = world.file(&format!("{node}/controller.toml"));
         let text = fs::read_to_string(&file).unwrap();
         fs::write(&file, format!("exec = [\"{}\"]\n{text}", dir.display())).unwrap();
     }

@@ -50,8 +50,9 @@ fn cloned_controller_and_moved_data_directory_are_alarms_until_undone() {
         [("member", world.member(2)), ("api", world.api_address(2)), ("dns", world.dns(2))];
     let elsewhere =
         listens.map(|(key, at)| format!("{key}_listen = \"127.0.0.9:{}\"\n", at.port())).concat();
-    fs::write(world.file("clone/node.toml"), elsewhere + &read(&world, "c/node.toml")).unwrap();
-    let mut clone = start(&world, "node", "clone/node.toml");
+    fs::write(world.file("clone/controller.toml"), elsewhere + &read(&world, "c/controller.toml"))
+        .unwrap();
+    let mut clone = start(&world, "node", "clone/controller.toml");
     fs::rename(world.file("b/data"), world.file("b/away")).unwrap();
     alarms_show(&world, &["two processes run as controller c", "store of controller b"]);
 
@@ -72,12 +73,12 @@ fn gateway_agent_and_client_follow_moved_controllers_also_after_restart() {
         let address = format!("127.0.0.9:{}", world.api_address(node).port());
         let out = world.file(&format!("moved-{name}"));
         let args = ["--api-address", &address, "--out", out.to_str().unwrap()];
-        retried(&world, &[&["member", "move", name], &args[..]].concat());
+        retried(&world, &[&["controller", "move", name], &args[..]].concat());
         world.kill_node(node);
         for file in ["cluster.toml", "member.crt", "member.key"] {
             fs::copy(out.join(file), world.file(&format!("{name}/{file}"))).unwrap();
         }
-        let file = format!("{name}/node.toml");
+        let file = format!("{name}/controller.toml");
         let text = read(&world, &file).replace("../cluster.toml", "cluster.toml");
         fs::write(world.file(&file), text).unwrap();
         world.start_node(node);

@@ -157,8 +157,8 @@ fn first_screen_of_status_explains_each_incident_and_all_commands_agree() {
     incident(&world, silent, on_both, "`systemctl status biplane-gateway`");
     world.gateway_process().signal(Signal::CONT);
     world.kill_node(0);
-    let start = "`systemctl start biplane-node`";
-    incident(&world, "WARNING: Controller a is unreachable", on_both, "status biplane-node`");
+    let start = "`systemctl start biplane-controller`";
+    incident(&world, "WARNING: Controller a is unreachable", on_both, "status biplane-controller`");
     drop(east);
     world.kill_plane(EAST);
     let lost = "CRITICAL: Site east is unreachable cart is down on east";

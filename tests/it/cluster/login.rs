@@ -207,11 +207,11 @@ fn expired_foreign_and_altered_tokens_and_tickets_are_refused() {
     assert_refused(whoami(&world, 1, passes["b"].as_str().unwrap()), 401, "not known");
 
     // Another cluster has the same names, and the same provider.
-    let settings = std::fs::read_to_string(world.file("a/node.toml")).unwrap();
+    let settings = std::fs::read_to_string(world.file("a/controller.toml")).unwrap();
     let tables = settings[settings.find("\n[oidc]").unwrap()..]
         .replace("'../", &format!("'{}/", world.cluster_dir().display()));
     let other = World::steady_of_prepared(crate::console::cluster, |other| {
-        let file = other.file("a/node.toml");
+        let file = other.file("a/controller.toml");
         std::fs::write(&file, std::fs::read_to_string(&file).unwrap() + &tables).unwrap();
     });
     assert_refused(whoami(&other, 0, &ticket), 401, "not valid for a controller of this cluster");
@@ -232,7 +232,7 @@ fn expired_foreign_and_altered_tokens_and_tickets_are_refused() {
     until(LIMIT, || whoami(&world, 1, &ticket).map_err(|error| error.to_string()));
     world.kill_node(1);
     std::fs::write(
-        world.file("a/node.toml"),
+        world.file("a/controller.toml"),
         settings.replace("\n[oidc]\n", "\n[oidc]\nlifetime = '3s'\n"),
     )
     .unwrap();
@@ -254,7 +254,7 @@ fn config_check_finds_faults_in_oidc_and_never_shows_a_pasted_secret() {
     let cluster = dir.path().join("cluster");
     let made = Command::new(BIPLANE).arg("init").arg(&cluster).output().unwrap();
     assert!(made.status.success(), "{made:?}");
-    let file = cluster.join("a/node.toml");
+    let file = cluster.join("a/controller.toml");
     let base = std::fs::read_to_string(&file).unwrap();
     let check = |keys: &str, code, part: &str| {
         let text =

@@ -56,7 +56,7 @@ fn members_are(world: &World, wanted: &[(&str, u64)]) {
 fn replace_with_empty_disk(world: &mut World, node: usize) {
     let name = NODES[node];
     world.kill_node(node);
-    taken(world, &["member", "replace", name, "--no-wait", "--out", &path(world, "new")]);
+    taken(world, &["controller", "replace", name, "--no-wait", "--out", &path(world, "new")]);
     let _ = std::fs::remove_dir_all(world.file("old"));
     std::fs::rename(world.file(name), world.file("old")).unwrap();
     std::fs::rename(world.file("new"), world.file(name)).unwrap();
@@ -111,7 +111,7 @@ fn fully_replaced_cluster_rejects_old_disk_and_still_fails_over() {
     for (node, id) in (0..NODES.len()).zip(102..) {
         replace_with_empty_disk(&mut world, node);
         // The replacement may have finished by itself already.
-        world.biplane(&["member", "promote", NODES[node]]);
+        world.biplane(&["controller", "promote", NODES[node]]);
         ids[node].1 = id;
         members_are(&world, &ids);
         world.wait_until_healthy(EAST);
@@ -127,14 +127,14 @@ fn fully_replaced_cluster_rejects_old_disk_and_still_fails_over() {
     assert!(active.contains("id = 104") && active.contains("ttl = 1\n"), "{active}");
 
     // Start the old disk of `c` alongside its successor, with its original cluster file.
-    let text = read(&world, "old/node.toml").replace("../cluster.toml", "cluster.toml");
+    let text = read(&world, "old/controller.toml").replace("../cluster.toml", "cluster.toml");
     let listens =
         [("member", world.member(2)), ("api", world.api_address(2)), ("dns", world.dns(2))];
     let elsewhere =
         listens.map(|(key, at)| format!("{key}_listen = \"127.0.0.9:{}\"\n", at.port())).concat();
-    std::fs::write(world.file("old/node.toml"), elsewhere + &text).unwrap();
+    std::fs::write(world.file("old/controller.toml"), elsewhere + &text).unwrap();
     std::fs::write(world.file("old/cluster.toml"), &first_file).unwrap();
-    let mut old = Running::biplane(&["node", &path(&world, "old/node.toml")]);
+    let mut old = Running::biplane(&["node", &path(&world, "old/controller.toml")]);
     assert_eq!(old.ended(LIMIT).code(), REPLACED, "{}", old.said.join("\n"));
     members_are(&world, &ids);
 
@@ -155,7 +155,7 @@ fn live_controllers_can_be_replaced_under_new_name_or_moved() {
     let mut world = World::steady();
     let out = path(&world, "d");
     let replace = [
-        "member",
+        "controller",
         "replace",
         "c",
         "--as",
@@ -172,13 +172,13 @@ fn live_controllers_can_be_replaced_under_new_name_or_moved() {
     // A cancelled learner exits, and its id is never reused.
     let held = [&replace[..], &["--living", "--hold"]].concat();
     taken(&world, &held);
-    let mut learner = Running::biplane(&["node", &format!("{out}/node.toml")]);
-    until(LIMIT, || match world.biplane(&["member", "list"]) {
+    let mut learner = Running::biplane(&["node", &format!("{out}/controller.toml")]);
+    until(LIMIT, || match world.biplane(&["controller", "list"]) {
         (_, output) if output.contains("is held as a learner") => Ok(()),
         (_, output) => Err(output),
     });
     let again = [
-        "member",
+        "controller",
         "replace",
         "b",
         "--living",
@@ -188,13 +188,13 @@ fn live_controllers_can_be_replaced_under_new_name_or_moved() {
         &path(&world, "x"),
     ];
     refused(&world, &again, "biplane controller cancel");
-    done(&world, &["member", "cancel"]);
+    done(&world, &["controller", "cancel"]);
     assert_eq!(learner.ended(LIMIT).code(), REPLACED, "{}", learner.said.join("\n"));
     std::fs::remove_dir_all(&out).unwrap();
 
     taken(&world, &held);
-    let _new = Running::biplane(&["node", &format!("{out}/node.toml")]);
-    let output = done(&world, &["member", "promote", "d"]);
+    let _new = Running::biplane(&["node", &format!("{out}/controller.toml")]);
+    let output = done(&world, &["controller", "promote", "d"]);
     assert!(output.contains("controller d (id 5) votes"), "{output}");
     assert_eq!(world.node_mut(2).ended(LIMIT).code(), REPLACED);
     world.start_node(2);
@@ -206,12 +206,12 @@ fn live_controllers_can_be_replaced_under_new_name_or_moved() {
     let named = format!("127.0.0.10:{}", world.member(1).port());
     let moved = path(&world, "moved");
     world.kill_node(1);
-    taken(&world, &["member", "move", "b", "--member-address", &named, "--out", &moved]);
+    taken(&world, &["controller", "move", "b", "--peer-address", &named, "--out", &moved]);
     for file in ["cluster.toml", "member.crt", "member.key"] {
         std::fs::copy(format!("{moved}/{file}"), world.file(&format!("b/{file}"))).unwrap();
     }
-    let text = read(&world, "b/node.toml").replace("../cluster.toml", "cluster.toml");
-    std::fs::write(world.file("b/node.toml"), text).unwrap();
+    let text = read(&world, "b/controller.toml").replace("../cluster.toml", "cluster.toml");
+    std::fs::write(world.file("b/controller.toml"), text).unwrap();
     world.start_node(1);
     members_are(&world, &[("a", 1), ("b", 2), ("d", 5)]);
     world.kill_node(0);

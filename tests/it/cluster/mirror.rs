@@ -39,7 +39,7 @@ fn copies_find_a_broken_page_on_the_standby_and_slow_pages_on_the_active_plane()
     let (_, output) = site.says(&compare, "mirrored traffic of shop is slow on east");
     assert!(output.contains("the active plane east is worse"), "{output}");
 
-    run_ok(&site.world, &["drain", "west", "--reason", "test"]);
+    run_ok(&site.world, &["exclude", "west", "--reason", "test"]);
     until(LIMIT, || {
         let before = site.pages[WEST].requests();
         std::thread::sleep(Duration::from_secs(1));

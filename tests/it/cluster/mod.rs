@@ -109,7 +109,13 @@ fn cli_distinguishes_wrong_port_ca_and_token() {
     let new = other.path().join("other");
     let mut init = std::process::Command::new(super::process::BIPLANE);
     assert!(
-        init.arg("init").arg(&new).args(["--members", "a,b,c"]).output().unwrap().status.success()
+        init.arg("init")
+            .arg(&new)
+            .args(["--controllers", "a,b,c"])
+            .output()
+            .unwrap()
+            .status
+            .success()
     );
     let ca = std::fs::read_to_string(new.join("ca.crt")).unwrap();
     changed("ca.crt", &ca, "is not signed by the CA in ca.crt");
@@ -122,7 +128,7 @@ fn operator_freezes_drains_and_switches_with_the_cli() {
     let guards = [
         (&["freeze", "shop", "--reason", "a release"][..], "frozen by admin: a release"),
         (&["freeze", "--all"], "frozen by admin: no reason given"),
-        (&["drain", "west", "--reason", "works"], "works"),
+        (&["exclude", "west", "--reason", "works"], "works"),
     ];
     for (command, shown) in guards {
         let (code, output) = biplane(command);
@@ -132,7 +138,7 @@ fn operator_freezes_drains_and_switches_with_the_cli() {
     }
     let (code, output) = biplane(&["switch", "shop", "--to", "west"]);
     assert!(code == Some(1) && output.contains("works"), "{output}");
-    for command in [&["thaw", "shop"][..], &["thaw", "--all"], &["undrain", "west"]] {
+    for command in [&["thaw", "shop"][..], &["thaw", "--all"], &["include", "west"]] {
         let (code, output) = biplane(command);
         assert_eq!(code, Some(0), "{output}");
     }

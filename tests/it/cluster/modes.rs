@@ -36,7 +36,7 @@ fn secrets_and_node_data_are_owner_only_regardless_of_umask() {
     let made = Command::new("sh")
         .args(["-c", "umask 000; exec \"$@\"", "sh", BIPLANE, "init"])
         .arg(&dir)
-        .args(["--members", "a=127.0.0.1,b=127.0.0.2,c=127.0.0.3"])
+        .args(["--controllers", "a=127.0.0.1,b=127.0.0.2,c=127.0.0.3"])
         .output()
         .unwrap();
     assert!(made.status.success(), "{made:?}");

@@ -97,7 +97,7 @@ fn write_program(world: &World) {
 /// Allows all nodes except `STRICT` to run programs from that directory.
 fn allow(world: &World) {
     for node in ["a", "b"] {
-        let file = world.file(node).join("node.toml");
+        let file = world.file(node).join("controller.toml");
         let text = fs::read_to_string(&file).unwrap();
         let dirs = world.file("checks");
         fs::write(&file, format!("exec = [\"{}\"]\n{text}", dirs.display())).unwrap();

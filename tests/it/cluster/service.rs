@@ -27,6 +27,7 @@ fn node_sends_ready_watchdog_and_stopping_notifications() {
     let mut command = Command::new("sh");
     command
         .args(["-c", "WATCHDOG_PID=$$ exec \"$@\"", "sh", BIPLANE])
+        // The units of 0.4.0 use these two names, also where only controller.toml exists.
         .arg("node")
         .arg(world.file(&format!("{}/node.toml", NODES[0])));
     command.args(["--parent", &std::process::id().to_string()]);

@@ -13,7 +13,7 @@ use crate::evidence::TestDir;
 /// Timeout for the restart of a hung unit. It covers `WatchdogSec`, `RestartSec` and the startup.
 const HANGS: Duration = Duration::from_secs(60);
 
-const NODE: &str = "biplane-node";
+const NODE: &str = "biplane-controller";
 const AGENT: &str = "biplane-agent";
 
 /// A container that runs systemd as PID 1 in its own namespaces.
@@ -118,7 +118,7 @@ fn node_unit_is_sandboxed_and_restarts_after_hang() {
     let prod = prod.path().join("prod");
     let copied = Command::new("cp").arg("-a").arg(world.cluster_dir()).arg(&prod).status().unwrap();
     assert!(copied.success());
-    let machine = Machine::boot(&[&prod, &of_tree("config/biplane-node.service")]);
+    let machine = Machine::boot(&[&prod, &of_tree("config/biplane-controller.service")]);
     machine.run_script(&format!("cd /root\n{}", guide("deployment"))).unwrap();
     assert_eq!(machine.shows(NODE, "ActiveState"), "active", "start returns when it serves");
     let present = |many: usize| {
@@ -144,7 +144,7 @@ fn node_unit_is_sandboxed_and_restarts_after_hang() {
     machine.assert_restarts_after_hang(NODE);
     present(3);
 
-    machine.run_script("systemctl stop biplane-node").unwrap();
+    machine.run_script("systemctl stop biplane-controller").unwrap();
     assert_eq!(machine.shows(NODE, "Result"), "success");
     present(2);
 }

@@ -74,7 +74,7 @@ fn witness_can_lead_but_refuses_api_listener() {
     world.wait_until_healthy(WEST);
 
     world.kill_node(WITNESS);
-    let file = world.file("c/node.toml");
+    let file = world.file("c/controller.toml");
     let text = std::fs::read_to_string(&file).unwrap();
     std::fs::write(&file, format!("api_listen = \"{}\"\n{text}", world.api_address(WITNESS)))
         .unwrap();

@@ -39,7 +39,7 @@ fn ask(world: &World, node: usize, (ca, name): (&str, &str), request: &str) -> S
 fn console_name_gets_company_certificate_and_commands_are_idempotent() {
     let world = World::steady_prepared(&[], |world| {
         company_certificate(world);
-        let file = world.file("a/node.toml");
+        let file = world.file("a/controller.toml");
         let table = "\n[console]\ncertificate = \"../console.crt\"\nkey = \"../console.key\"\n";
         std::fs::write(&file, std::fs::read_to_string(&file).unwrap() + table).unwrap();
     });
@@ -59,7 +59,7 @@ fn console_name_gets_company_certificate_and_commands_are_idempotent() {
     until(LIMIT, || if page("company.crt", NAME) { Ok(()) } else { Err("not reloaded".into()) });
     std::fs::write(world.file("console.key"), "").unwrap();
     let (_, output) =
-        world.biplane(&["config", "check", world.file("a/node.toml").to_str().unwrap()]);
+        world.biplane(&["config", "check", world.file("a/controller.toml").to_str().unwrap()]);
     assert!(output.contains("console.key: holds no key: correct [console]"), "{output}");
     assert!(page("company.crt", NAME), "the old files stay in use");
 

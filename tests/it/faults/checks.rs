@@ -131,7 +131,7 @@ fn switchover_is_verified_at_tcp_virtual_host_and_tls_endpoints() {
 }
 
 /// Initialises a single-node cluster whose service `web` has one check, and returns its directory.
-/// `node` is prepended to `node.toml`. The ports are fixed, so the test needs its own network
+/// `node` is prepended to `controller.toml`. The ports are fixed, so the test needs its own network
 /// namespace.
 fn init_single_node(check: &str, node: &str) -> std::path::PathBuf {
     let dir = std::env::temp_dir().join("cluster");
@@ -146,7 +146,7 @@ fn init_single_node(check: &str, node: &str) -> std::path::PathBuf {
     );
     std::fs::write(&file, text).unwrap();
     init(Command::new(BIPLANE), &dir, &file, &[]).unwrap();
-    let own = dir.join("a/node.toml");
+    let own = dir.join("a/controller.toml");
     let text = std::fs::read_to_string(&own).unwrap();
     std::fs::write(&own, format!("{node}\n{text}")).unwrap();
     dir
@@ -203,7 +203,7 @@ fn check_secret_is_sent_but_never_shown_or_stored() {
              headers = {{ authorization = {{ file = \"{file}\", prefix = \"Bearer \" }} }}"
         );
         let dir = init_single_node(&check, &format!("secrets = [\"{}\"]", secrets.display()));
-        let node = dir.join("a/node.toml").display().to_string();
+        let node = dir.join("a/controller.toml").display().to_string();
         let mut running = Running::biplane(&["node", &node]);
         until(LIMIT, || {
             let why = ask(&dir, &["explain", "shop"])?;
@@ -256,7 +256,7 @@ fn node_as_pid_1_reaps_timed_out_checks() {
         let dir = init_single_node(&check, &format!("exec = [\"{}\"]", checks.display()));
         let mut command = Command::new("unshare");
         command.args(["--pid", "--fork", "--kill-child", "--mount-proc", BIPLANE, "node"]);
-        let outer = Running::start(command.arg(dir.join("a/node.toml")));
+        let outer = Running::start(command.arg(dir.join("a/controller.toml")));
         until(LIMIT, || ask(&dir, &["status"]));
         let node = until(LIMIT, || {
             let found = Command::new("pgrep").args(["-x", "biplane"]).output().unwrap();

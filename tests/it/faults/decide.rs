@@ -46,7 +46,7 @@ fn check_case_folding_and_suggestions(world: &World) {
         (&["switch", "shop", "--to", "wset", "--dry-run"][..], "did you mean `west`?"),
         (&["explain", "shpo"], "did you mean `shop`?"),
         (&["freeze", "shpo"], "did you mean `shop`?"),
-        (&["drain", "wset"], "did you mean `west`?"),
+        (&["exclude", "wset"], "did you mean `west`?"),
         (&["evacuate", "wset", "--dry-run"], "did you mean `west`?"),
         (&["drill", "plan", "shpo"], "did you mean `shop`?"),
         (&["shift", "plan", "shpo"], "did you mean `shop`?"),

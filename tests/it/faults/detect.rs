@@ -34,7 +34,7 @@ fn no_alarm(world: &World, kind: &str) {
 
 /// Prepends `lines` to a node's configuration, and returns the original text.
 fn prepend(world: &World, node: usize, lines: &str) -> String {
-    let file = world.file(&format!("{}/node.toml", NODES[node]));
+    let file = world.file(&format!("{}/controller.toml", NODES[node]));
     let text = std::fs::read_to_string(&file).unwrap();
     std::fs::write(&file, format!("{lines}{text}")).unwrap();
     text
@@ -62,7 +62,7 @@ fn controller_reachable_in_one_direction_only_raises_alarm() {
     let (_, output) = world.biplane(&["status", "--all"]);
     assert!(output.contains("apart") && output.contains("cannot reach it at"), "{output}");
     world.kill_node(away);
-    std::fs::write(world.file(&format!("{}/node.toml", NODES[away])), own).unwrap();
+    std::fs::write(world.file(&format!("{}/controller.toml", NODES[away])), own).unwrap();
     world.start_node(away);
     world.wait_until_healthy(EAST);
     no_alarm(&world, "member-apart");

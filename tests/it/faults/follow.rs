@@ -75,7 +75,7 @@ fn world_with_links() -> (World, Vec<MemberLink>) {
         let own = (0..2).fold(shared.clone(), &mut way);
         std::fs::write(world.file("c/cluster.toml"), own).unwrap();
         std::fs::write(world.file("cluster.toml"), way(shared, 2)).unwrap();
-        let file = world.file("c/node.toml");
+        let file = world.file("c/controller.toml");
         let text = std::fs::read_to_string(&file).unwrap();
         let text = text.replace("../cluster.toml", "cluster.toml");
         let listen = format!("member_listen = \"{}\"\n{text}", world.member(2));

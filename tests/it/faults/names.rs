@@ -136,7 +136,7 @@ impl Member {
             .output()
             .unwrap();
         assert!(made.status.success(), "{made:?}");
-        let node = Running::biplane(&["node", "/mnt/made/a/node.toml"]);
+        let node = Running::biplane(&["node", "/mnt/made/a/controller.toml"]);
         let gateway = Running::biplane(&["gateway", "/mnt/made/gateway.toml"]);
         Self { _node: node, gateway }
     }

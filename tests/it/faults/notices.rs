@@ -89,7 +89,7 @@ fn cluster_with_webhooks(hooks: &[(&str, String)], mode: &str) -> World {
         |world| {
             std::fs::write(world.file("secret"), "a secret of more than sixteen bytes").unwrap();
             for node in NODES {
-                let file = world.file(&format!("{node}/node.toml"));
+                let file = world.file(&format!("{node}/controller.toml"));
                 let mut text = std::fs::read_to_string(&file).unwrap();
                 for (name, _) in hooks {
                     text += &format!("\n[notify.{name}]\nsecret = \"../secret\"\n");
@@ -142,10 +142,10 @@ fn failover_notifies_start_and_end_and_chat_formats_are_accepted() {
     assert!(text.contains(" down on east ("), "{text}");
     let text = of("/pager", "cleared")["text"].to_string();
     assert!(text.contains("shop has moved from east to west, and is served there, "), "{text}");
-    let node = world.file(&format!("{}/node.toml", NODES[0]));
+    let node = world.file(&format!("{}/controller.toml", NODES[0]));
     for name in ["slack", "discord"] {
         let (code, output) =
-            world.biplane(&["notify", "test", name, "--node", node.to_str().expect("ASCII")]);
+            world.biplane(&["notify", "test", name, "--controller", node.to_str().expect("ASCII")]);
         assert!(code == Some(0) && output.contains("accepted a test alarm"), "{output}");
     }
     // With both planes down, the report puts that before the successful failover.
@@ -215,13 +215,13 @@ fn real_alertmanager_with_basic_authentication_accepts_only_the_right_password()
     let (_alertmanager, address) = alertmanager(dir.path(), USERS);
     let receiver = format!("\n[notify.am]\nwebhook = 'http://{address}/api/v2/alerts'\n");
     let world = World::steady_of(|text| text + &receiver);
-    let node = world.file("a/node.toml");
+    let node = world.file("a/controller.toml");
     let login = "[notify.am]\nbasic_auth = { user = 'biplane', password = { file = 'password' } }";
     writeln!(std::fs::File::options().append(true).open(&node).unwrap(), "{login}").unwrap();
     for (password, exit, words) in [("wrong", 1, "401"), ("open sesame\r\n", 0, "accepted")] {
         std::fs::write(world.file("a/password"), password).unwrap();
         let (code, output) =
-            world.biplane(&["notify", "test", "am", "--node", node.to_str().unwrap()]);
+            world.biplane(&["notify", "test", "am", "--controller", node.to_str().unwrap()]);
         assert!(code == Some(exit) && output.contains(words), "{output}");
     }
 }

@@ -43,7 +43,7 @@ fn secondary_that_misses_notify_is_reported_until_it_follows() {
     let address = secondary(Arc::clone(&blocked));
     let world = World::steady_prepared(&[], |world| {
         let table = format!("[secondaries.company]\nnotify = ['{address}']\nallow = ['127.0.0.1']");
-        let file = std::fs::File::options().append(true).open(world.file("a/node.toml"));
+        let file = std::fs::File::options().append(true).open(world.file("a/controller.toml"));
         writeln!(file.unwrap(), "{table}").unwrap();
     });
     let expected = |args: &[&str], words: &str| {

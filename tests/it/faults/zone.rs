@@ -64,7 +64,7 @@ impl Site {
         let (file, made) = (dir.path().join("cluster.toml"), dir.path().join("c"));
         fs::write(&file, CLUSTER).unwrap();
         init(Command::new(BIPLANE), &made, &file, &[]).unwrap();
-        let node = made.join("a/node.toml");
+        let node = made.join("a/controller.toml");
         let text = fs::read_to_string(&node).unwrap();
         fs::write(&node, format!("dns_listen = \"{dns_listen}\"\n{text}")).unwrap();
         let node = Running::biplane(&["node", node.to_str().unwrap()]);

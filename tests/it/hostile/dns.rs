@@ -269,7 +269,7 @@ fn forged_and_damaged_transfer_requests_get_no_zone() {
     const NOTAUTH: u8 = 9;
     let mut world = World::steady_prepared(&[], |world| {
         std::fs::write(world.file("a/key"), format!("key:{}", "A".repeat(44))).unwrap();
-        let file = std::fs::File::options().append(true).open(world.file("a/node.toml"));
+        let file = std::fs::File::options().append(true).open(world.file("a/controller.toml"));
         file.unwrap().write_all(b"[secondaries.one]\nkey = 'key'\n").unwrap();
     });
     let (to, forged) = (world.dns(0), forged_transfer());

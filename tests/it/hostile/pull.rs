@@ -58,7 +58,7 @@ fn requests() -> Vec<(Vec<u8>, &'static str)> {
 fn hostile_pull_clients_leak_no_resources() {
     let mut world = World::steady_prepared(&[], |world| {
         let [http, agent] = listeners(world);
-        let file = std::fs::File::options().append(true).open(world.file("a/node.toml"));
+        let file = std::fs::File::options().append(true).open(world.file("a/controller.toml"));
         write!(file.unwrap(), "[pull]\nhttp = '{http}'\nagent_check = '{agent}'\n").unwrap();
     });
     let [http, agent] = listeners(&world);

@@ -4,7 +4,7 @@
 # Creates `prod` without services, and starts its controllers. The timers suit a loaded machine, and still keep a lease short.
 start_empty_cluster() {
     take_addresses 192.0.2.10 198.51.100.10 203.0.113.10 &&
-        biplane init prod --members a=192.0.2.10,b=198.51.100.10,c=203.0.113.10 &&
+        biplane init prod --controllers a=192.0.2.10,b=198.51.100.10,c=203.0.113.10 &&
         sed -i '/^\[services/,$ d' prod/cluster.toml || return
     cat >> prod/cluster.toml <<'END'
 [timing]

@@ -39,7 +39,7 @@ const INSTALL: &[Step] = &[
     Do("biplane init prod --cluster-file cluster.toml && boot && start_controllers b c"),
     Until("host systemctl is-system-running"),
     Page("deployment"),
-    InputOf("--now biplane-node", "on_host"),
+    InputOf("--now biplane-controller", "on_host"),
     InputOf("--now biplane-gateway", "on_host"),
     InputOf("--now biplane-observer", "on_host"),
     Until("biplane status --all | grep 'a up, b up, c up, probe-1 up'"),

@@ -39,7 +39,7 @@ const WAIT: &str = r#"formula=$(sed -e 's/×/*/' -e 's/−/-/' -e 's/\(.*[^ ]\) 
     biplane config check cluster.toml | tee /dev/stderr | grep -F "$wait""#;
 
 const CHECKS: &[Step] = &[
-    Do("biplane init prod --members a,b,c"),
+    Do("biplane init prod --controllers a,b,c"),
     Do(EXCLUSIVE),
     Page("fencing"),
     InputOf("W = length", WAIT),

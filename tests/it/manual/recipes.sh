@@ -146,7 +146,7 @@ is_version() {
 # Creates `prod` with one controller.
 create_single() {
     take_addresses 198.51.100.11 192.0.2.11 && echo east > east/index.html && echo west > west/index.html &&
-        biplane init prod --members a=192.0.2.10 && sed -i 's|127.0.0.11:7490|192.0.2.20:8080|; s|127.0.0.12:7490|198.51.100.20:8080|' prod/cluster.toml &&
+        biplane init prod --controllers a=192.0.2.10 && sed -i 's|127.0.0.11:7490|192.0.2.20:8080|; s|127.0.0.12:7490|198.51.100.20:8080|' prod/cluster.toml &&
         sed -i 's|^path = .*|path = "/healthz"\ntimeout = "2s"|' prod/cluster.toml && export BIPLANE_DIR=$PWD/prod
 }
 

@@ -77,7 +77,7 @@ const RECOVER: &[Step] = &[
     DATA,
     Replace("biplane:biplane", "$(id -u)"),
     Replace("/etc/biplane", "prod"),
-    Replace("systemctl start biplane-node", "start_nodes prod a"),
+    Replace("systemctl start biplane-controller", "start_nodes prod a"),
     Run("chown"),
     Do("start_nodes new b c && stop TERM probe && start probe observer prod/probe/observer.toml"),
     Await("$ biplane status"),

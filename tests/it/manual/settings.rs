@@ -18,14 +18,14 @@ const SNIPPETS: &[(&str, &str, &str)] = &[
     ("applications", "units =", "agent"),
     ("applications", "valkey-hooks", "agent"),
     ("files", "paths =", "agent"),
-    ("alerting", "secret =", "node"),
-    ("alerting", "# controller.toml", "node"),
+    ("alerting", "secret =", "controller"),
+    ("alerting", "# controller.toml", "controller"),
     ("public-sites", "[[listen]]", "gateway"),
     ("readiness", "site =", "gateway"),
-    ("chats", "token =", "node"),
+    ("chats", "token =", "controller"),
     ("database-hooks", "controllers =", "agent"),
     ("docs/quick-start/database", "controllers =", "agent"),
-    ("docs/SECURITY", "secret_hosts =", "node"),
+    ("docs/SECURITY", "secret_hosts =", "controller"),
     ("drivers", "[targets.", "driver"),
     ("drivers-cloud", "[targets.", "driver"),
     ("drivers-dns", "[targets.", "driver"),
@@ -34,34 +34,34 @@ const SNIPPETS: &[(&str, &str, &str)] = &[
     ("fencing", "[kernel_gate]", "agent"),
     ("fencing", "allow_from =", "agent"),
     ("fencing", "watchdog =", "agent"),
-    ("fencing", "program =", "node"),
+    ("fencing", "program =", "controller"),
     ("gateways", "[[listen]]", "gateway"),
     ("public-sites", "access_log =", "gateway"),
-    ("single-sign-on", "[oidc", "node"),
-    ("teams", "[oidc", "node"),
-    ("deployment", "[proxy]", "node"),
+    ("single-sign-on", "[oidc", "controller"),
+    ("teams", "[oidc", "controller"),
+    ("deployment", "[proxy]", "controller"),
     ("clients", "[[listen]]", "gateway"),
     ("public-sites", "[acme]", "gateway"),
     ("public-sites", "[upstreams.", "gateway"),
     ("http-mode", "[upstreams.", "gateway"),
     ("health-checks", "[services.", "cluster"),
     ("health-checks", "[routes.", "cluster"),
-    ("health-checks", "exec =", "node"),
+    ("health-checks", "exec =", "controller"),
     ("health-checks", "kind =", "cluster/services/web/checks/added"),
     ("health-checks", "/secrets/", CHECK),
     ("gradual-shifts", "[upstreams.", "gateway"),
     ("isolation-drills", "[isolation]", "agent"),
     ("site-drills", "[[limits]]", "gateway"),
-    ("monitoring", "[log]", "node"),
+    ("monitoring", "[log]", "controller"),
     ("partial-outages", "[[listen]]", "gateway"),
     ("mysql", "controllers =", "agent"),
-    ("pull-interfaces", "[pull]", "node"),
+    ("pull-interfaces", "[pull]", "controller"),
     ("readiness", "kind =", "cluster/services/web/checks/added"),
-    ("recipes", "program = [", "node"),
-    ("recipes", "certificate =", "node"),
-    ("dns", "[secondaries.", "node"),
-    ("backup-and-recovery", "[backup]", "node"),
-    ("upgrades", "[upgrade]", "node"),
+    ("recipes", "program = [", "controller"),
+    ("recipes", "certificate =", "controller"),
+    ("dns", "[secondaries.", "controller"),
+    ("backup-and-recovery", "[backup]", "controller"),
+    ("upgrades", "[upgrade]", "controller"),
 ];
 
 const CHECK: &str = "cluster/services/web/checks/page";
@@ -105,12 +105,12 @@ const PLACES: &[&str] = &[
     "gateway/listen[]",
     "gateway/upstreams/web",
     "gateway/upstreams/web/mirror",
-    "node",
-    "node/log",
-    "node/notify/example",
-    "node/oidc",
-    "node/pull",
-    "node/secondaries/example",
+    "controller",
+    "controller/log",
+    "controller/notify/example",
+    "controller/oidc",
+    "controller/pull",
+    "controller/secondaries/example",
     CHECK,
 ];
 
@@ -176,7 +176,7 @@ fn base(kind: &str) -> Table {
             merge(&mut file, mysql.parse().unwrap());
             merge(&mut file, POSTGRESQL_ENGINES.parse().unwrap());
         }
-        "node" => {
+        "controller" => {
             let oidc =
                 "oidc = { issuer = 'https://id.example', client_id = 'x', roles.x = 'viewer' }";
             merge(&mut file, oidc.parse().unwrap());
@@ -230,7 +230,7 @@ fn check(place: &str, snippet: Table) -> Vec<Fault> {
         "client" => config::parse_client(name, &text).err(),
         "driver" => config::parse_driver(name, &text).err(),
         "gateway" => config::parse_gateway(name, &text).err(),
-        "node" => config::parse_node(name, &text).err(),
+        "controller" => config::parse_node(name, &text).err(),
         _ => config::parse_cluster(kind, &text).map_or_else(Some, |checked| checked.idle),
     };
     faults.map_or_else(Vec::new, |faults| faults.list().to_vec())

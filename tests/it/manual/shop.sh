@@ -21,7 +21,7 @@ add_groups() {
 
 # Creates `prod` with the group `shop` only.
 create_cluster() {
-    biplane init prod --members a=192.0.2.10,b=198.51.100.10,c=203.0.113.10 &&
+    biplane init prod --controllers a=192.0.2.10,b=198.51.100.10,c=203.0.113.10 &&
         sed -i '/^\[services/,$ d' prod/cluster.toml &&
         sed '/^\[services/,$ d' "$TESTS/shop.toml" | cat - "$TESTS/web.toml" >> prod/cluster.toml
 }

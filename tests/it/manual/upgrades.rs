@@ -13,7 +13,7 @@ pub(super) const TOUR: &[&[Step]] = &[&[
     Do("start_nodes prod c"),
     Await("$ biplane status"),
     Await("upgrade check"),
-    Do("echo 'nonsense = 1' > node.toml && ! biplane upgrade check node.toml"),
+    Do("echo 'nonsense = 1' > controller.toml && ! biplane upgrade check controller.toml"),
     Until("biplane upgrade check > said && ! grep warning said"),
     Do(r#"sed '/^upstream/a front_door = "127.0.0.13:7490"' cluster.toml > door.toml"#),
     Until("biplane config apply door.toml"),
@@ -24,7 +24,7 @@ pub(super) const TOUR: &[&[Step]] = &[&[
     Until("biplane upgrade check > said && ! grep warning said"),
     Do("biplane events | grep 'admin finished the upgrade' && stop KILL a b c"),
     Run("--keep-ruleset"),
-    InputOf("[upgrade]", "tee -a old/?/node.toml"),
+    InputOf("[upgrade]", "tee -a old/?/controller.toml"),
     Do("start_nodes old a b c"),
     Until("biplane status --all | grep 'from 7 to 14$'"),
 ]];

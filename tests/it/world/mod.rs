@@ -143,20 +143,20 @@ impl World {
 
     /// Starts a node with its existing data directory.
     pub(crate) fn start_node(&mut self, node: usize) {
-        let file = self.path(&format!("{}/node.toml", NODES[node]));
+        let file = self.path(&format!("{}/controller.toml", NODES[node]));
         self.nodes[node] = Some(Running::biplane(&["node", &file]));
     }
 
     /// Starts a node with `command`, which must run `biplane` and have no arguments yet.
     pub(crate) fn start_node_by(&mut self, node: usize, mut command: std::process::Command) {
-        let file = self.path(&format!("{}/node.toml", NODES[node]));
+        let file = self.path(&format!("{}/controller.toml", NODES[node]));
         command.args(["node", &file, "--parent"]).arg(std::process::id().to_string());
         self.nodes[node] = Some(Running::start(&mut command));
     }
 
     /// Starts a node under the given umask.
     pub(crate) fn start_node_with_umask(&mut self, node: usize, umask: &str) {
-        let file = self.path(&format!("{}/node.toml", NODES[node]));
+        let file = self.path(&format!("{}/controller.toml", NODES[node]));
         let mut command = std::process::Command::new("sh");
         command.args(["-c", "umask \"$1\"; shift; exec \"$@\"", "sh", umask, BIPLANE]);
         command.args(["node", &file, "--parent"]).arg(std::process::id().to_string());
@@ -165,7 +165,7 @@ impl World {
 
     /// Starts a node on which [`Self::fill_disk`] can be used.
     pub(crate) fn start_node_with_a_disk_to_fill(&mut self, node: usize) {
-        let file = self.path(&format!("{}/node.toml", NODES[node]));
+        let file = self.path(&format!("{}/controller.toml", NODES[node]));
         let mut command = std::process::Command::new("sh");
         // Ignore SIGXFSZ, so that writes fail instead of killing the node. An ignored signal stays
         // ignored across `exec`.

@@ -79,7 +79,7 @@ pub(super) fn no_quorum(status: &Status) -> Vec<String> {
     let enough = needed - there;
     lines.push(format!("  missing:    {}", names.join(", ")));
     lines.push(format!(
-        "  next:       1. run `systemctl start biplane-node` on their hosts: {enough} of them \
+        "  next:       1. run `systemctl start biplane-controller` on their hosts: {enough} of them \
          {} enough",
         if enough == 1 { "is" } else { "are" }
     ));

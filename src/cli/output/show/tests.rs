@@ -78,7 +78,7 @@ fn lost_quorum_shows_missing_controllers_and_next_steps() {
         "no switchover or configuration change is possible",
         "DNS and gateways continue with the routes below",
         "missing:    two (site b), three (site b, detached: its log says why)\n",
-        "1. run `systemctl start biplane-node` on their hosts: 1 of them is enough",
+        "1. run `systemctl start biplane-controller` on their hosts: 1 of them is enough",
         "warning: only two sites",
     ] {
         assert!(text.contains(part), "`{part}` is missing:\n{text}");

@@ -54,7 +54,7 @@ fn with_device(on_loss: &str, manner: &str) -> (World, Storage, [Running; 2]) {
         std::fs::write(world.file("manner"), manner).unwrap();
         let program = device(world);
         for node in NODES {
-            let file = world.file(&format!("{node}/node.toml"));
+            let file = world.file(&format!("{node}/controller.toml"));
             let text = std::fs::read_to_string(&file).unwrap();
             let own =
                 format!("\n[devices.rack]\nprogram = [\"/bin/sh\", \"{}\"]\n", program.display());

@@ -28,7 +28,7 @@ fn config_check_warns_of_unusable_files_and_ignored_settings() {
     let read = |file: &str| fs::read_to_string(dir.join(file)).unwrap();
     let receivers = "[notify.chat]\nwebhook = \"http://chat.example/\"\nformat = \"slack\"\n";
     fs::write(dir.join("cluster.toml"), read("cluster.toml") + receivers).unwrap();
-    let (node, gateway, client) = ("a/node.toml", "gateway.toml", "client.toml");
+    let (node, gateway, client) = ("a/controller.toml", "gateway.toml", "client.toml");
     let (code, output) = biplane(&dir, &["config", "check", "--strict", node, gateway, client]);
     assert_eq!(code, Some(0), "{output}");
 
@@ -143,7 +143,7 @@ fn warning_of_expiry_does_not_hide_an_error_at_the_start() {
     ] {
         fs::write(dir.join(file), text).unwrap();
     }
-    let (_, output) = biplane(&dir, &["config", "check", "a/node.toml"]);
+    let (_, output) = biplane(&dir, &["config", "check", "a/controller.toml"]);
     assert!(
         output.contains("expires soon") && output.contains("has no controller `a`"),
         "{output}"

@@ -20,7 +20,7 @@ fn replacement_uses_certificate_of_outside_ca_and_its_chain_is_watched() {
     });
     world.kill_node(2);
     let [out, signed] = ["new", "signed.crt"].map(|it| world.file(it).display().to_string());
-    let replace = ["member", "replace", "c", "--no-wait", "--out", &out];
+    let replace = ["controller", "replace", "c", "--no-wait", "--out", &out];
     let (code, output) = world.biplane(&replace);
     assert!(code == Some(1) && output.contains("--request"), "{output}");
     until(LIMIT, || match world.biplane(&[&replace[..], &["--request"]].concat()) {
@@ -72,7 +72,7 @@ fn certificates_of_console_and_listener_raise_alarms_until_renewed() {
     let world = World::steady_prepared(&[], |world| {
         install(world, "a/console", &company.server("console.example.test", -89..1));
         let table = "[console]\ncertificate = \"console.crt\"\nkey = \"console.key\"\n";
-        append(world, &format!("{}/node.toml", NODES[0]), table);
+        append(world, &format!("{}/controller.toml", NODES[0]), table);
     });
     let listener = "[[listen]]\naddress = \"127.0.0.2:PORT\"\nroute = \"shop\"\nmode = \"http\"\n\
                     certificates = [{ certificate = \"shop.crt\", key = \"shop.key\" }]\n";

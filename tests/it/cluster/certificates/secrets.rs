@@ -191,7 +191,7 @@ fn receiver_is_added_and_changes_its_authority_without_a_restart() {
     );
     for (bundle, accepted) in [("receiver-ca.crt", true), ("ca.crt", false)] {
         let mut command = std::process::Command::new(BIPLANE);
-        command.args(["notify", "test", "pager", "--node"]).arg(world.file("a/alone.toml"));
+        command.args(["notify", "test", "pager", "--controller"]).arg(world.file("a/alone.toml"));
         let ended = command.env("SSL_CERT_FILE", world.file(bundle)).output().unwrap();
         assert_eq!(ended.status.success(), accepted, "{ended:?}");
     }

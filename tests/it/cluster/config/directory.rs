@@ -53,7 +53,7 @@ fn directory_is_started_from_compared_and_applied_with_named_removals() {
         fs::copy(world.file("cluster.toml"), world.file("teams/main.toml")).unwrap();
         fs::write(world.file("teams/blog.toml"), blog_in(world)).unwrap();
         for node in NODES {
-            let file = world.file(&format!("{node}/node.toml"));
+            let file = world.file(&format!("{node}/controller.toml"));
             let text = fs::read_to_string(&file).unwrap();
             fs::write(file, text.replace("../cluster.toml", "../teams")).unwrap();
         }

@@ -77,7 +77,7 @@ impl Provider {
             let _ = writeln!(tables, "[proxy]\nurl = 'http://127.0.0.1:{proxy}'");
         }
         for name in NODES {
-            let file = world.file(&format!("{name}/node.toml"));
+            let file = world.file(&format!("{name}/controller.toml"));
             std::fs::write(&file, std::fs::read_to_string(&file).unwrap() + &tables).unwrap();
         }
         Self { port: port.to_owned(), ca: world.file("id-ca.crt"), process }

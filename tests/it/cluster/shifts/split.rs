@@ -205,7 +205,7 @@ fn each_plane_of_a_split_dies_in_turn_and_each_user_returns_to_the_same_plane() 
         append("gateway.toml", "mode = \"http\"");
         let pull = ports
             .remap_ports("[pull]\nagent_check = \"127.0.0.1:7431\"\nallow = [\"127.0.0.0/8\"]");
-        append(&format!("{}/node.toml", NODES[0]), &pull);
+        append(&format!("{}/controller.toml", NODES[0]), &pull);
     });
     let followers = Followers::start(&world, &ports);
     let all_on =
