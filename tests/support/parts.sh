@@ -184,6 +184,8 @@ part format $QUICK free '' cargo fmt --all --check
 part shared-build $QUICK free '' tests/support/dependencies.sh shared
 part tools $ALL free '' install_tools
 part licences $ALL free tools check_licences
+part script-lints $ALL free tools tests/support/lint.sh
+part script-lints-test $ALL free tools tests/support/lint-test.sh
 
 part build $QUICK cargo '' build build --workspace --bins --test it
 part build-campaigns $ALL cargo build build build --workspace --test chaos --test fence --test model --example mutants

@@ -63,6 +63,11 @@ from_npm() {
     npm install --prefix "$1" --silent --no-audit --no-fund --ignore-scripts "${@:2}"
 }
 
+programs_from_npm() {
+    from_npm "$@"
+    ln -s node_modules/.bin "$1/bin"
+}
+
 from_pypi() {
     python3 -m venv "$1"
     "$1/bin/pip" install -q --no-compile "${@:2}"
@@ -107,6 +112,9 @@ tool valkey 'valkey-server valkey-cli' from_conda valkey-server=9.1
 tool gitea gitea from_conda --no-deps gitea=1.25.5
 tool mdbook mdbook from_conda mdbook=0.5.2
 tool deny cargo-deny from_conda cargo-deny=0.19.0
+tool ruff ruff from_pypi ruff==0.17.8
+tool shellcheck shellcheck from_conda shellcheck=0.11.0
+tool linters 'biome pyright tsc' programs_from_npm @biomejs/biome@2.6.12 pyright@1.1.414 typescript@7.1.2
 if [ "${1-}" = --campaigns ]; then
     tool schemathesis '' from_pypi schemathesis==4.32.5
     tool postgresql-18 '' from_conda postgresql=18
