@@ -169,7 +169,7 @@ fn parses_every_kind_of_file() {
     assert!(
         warnings.is_empty() && cluster.members.len() == 3 && cluster.groups.contains_key("shop")
     );
-    assert!(parse_node(file, &example("node.toml")).unwrap().data_dir.is_absolute());
+    assert!(parse_node(file, &example("controller.toml")).unwrap().data_dir.is_absolute());
     assert!(parse_observer(file, &example("observer.toml")).unwrap().data_dir.is_absolute());
     assert!(!parse_gateway(file, &example("gateway.toml")).unwrap().controllers.is_empty());
     assert!(!parse_agent(file, &example("agent.toml")).unwrap().controllers.is_empty());
