@@ -16,7 +16,7 @@ use crate::{Context, block_on};
 
 /// Commands on controllers.
 #[derive(Debug, clap::Subcommand)]
-pub enum MemberCommand {
+pub(crate) enum MemberCommand {
     /// List the controllers, and show what a replacement waits for
     List,
     /// Replace a controller whose disk or host is lost. Writes the files of the new one, and follows it until it votes
@@ -31,7 +31,7 @@ pub enum MemberCommand {
 
 /// Arguments of `controller promote` and `controller cancel`.
 #[derive(Debug, clap::Args)]
-pub struct StepArgs {
+pub(crate) struct StepArgs {
     /// The new controller [default: the one that is joining]
     #[arg(value_name = "NAME", value_parser = MemberName::new)]
     name: Option<MemberName>,

@@ -19,7 +19,7 @@ use crate::{Context, print, print_json};
 
 /// Arguments of `controller replace`.
 #[derive(Debug, clap::Args)]
-pub struct ReplaceArgs {
+pub(crate) struct ReplaceArgs {
     /// The controller to replace
     #[arg(value_name = "NAME", value_parser = MemberName::new)]
     name: MemberName,
@@ -55,7 +55,7 @@ pub struct ReplaceArgs {
 
 /// Arguments of `controller move`.
 #[derive(Debug, clap::Args)]
-pub struct MoveArgs {
+pub(crate) struct MoveArgs {
     /// The controller to move
     #[arg(value_name = "NAME", value_parser = MemberName::new)]
     name: MemberName,

@@ -8,7 +8,7 @@ use crate::{Context, block_on, print, print_json, typed};
 
 /// Commands on agents.
 #[derive(Clone, Debug, clap::Subcommand)]
-pub enum HolderCommand {
+pub(crate) enum HolderCommand {
     /// Remove an agent that is gone for good. Switchovers no longer wait for it, and its alarms end
     Remove {
         /// The `name` in the agent's agent.toml

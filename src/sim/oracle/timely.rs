@@ -51,19 +51,12 @@ impl Duties {
 
 #[derive(Clone, Debug, Default)]
 pub(super) struct Timely {
-    open: BTreeMap<String, OpenDuty>,
+    open: BTreeMap<String, Micros>,
     newest: Arc<Ledger>,
     published_at: Micros,
     /// When the last action, election or fault of the controllers was over.
     undisturbed_since: Micros,
     failures: Failures,
-}
-
-#[derive(Clone, Copy, Debug)]
-struct OpenDuty {
-    arose: Micros,
-    /// The end of the documented wait.
-    due: Micros,
 }
 
 /// One group under review.
@@ -206,12 +199,12 @@ impl Oracle for Timely {
         self.undisturbed_since = self.undisturbed_since.max(book.acted_at);
         for Duty { what, wait, within } in self.duties(book, review).unwrap_or_default().0 {
             let arose =
-                known.get(&what).map_or(review.at, |it| it.arose.max(self.undisturbed_since));
+                known.get(&what).map_or(review.at, |arose| (*arose).max(self.undisturbed_since));
             let due = arose + whole_ms(wait) * MS;
             if due + whole_ms(within) * MS < review.at {
                 return Err(format!("for {} s, {what}", (wait + within).as_secs()));
             }
-            self.open.insert(what, OpenDuty { arose, due });
+            self.open.insert(what, arose);
         }
         Ok(())
     }

@@ -24,7 +24,7 @@ pub struct ProbeReply {
 }
 
 /// A world without network or disk faults, in which the caller answers the probes.
-#[derive(Clone, Debug)]
+#[derive(Debug)]
 pub struct Scripted {
     world: World,
     /// The newest state that a controller has published.
