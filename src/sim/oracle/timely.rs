@@ -51,6 +51,7 @@ impl Duties {
 
 #[derive(Clone, Debug, Default)]
 pub(super) struct Timely {
+    /// When each open duty arose.
     open: BTreeMap<String, Micros>,
     newest: Arc<Ledger>,
     published_at: Micros,

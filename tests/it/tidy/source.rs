@@ -50,11 +50,6 @@ impl Source {
         Self { path: path.to_owned(), text: text.to_owned(), code: blank(text) }
     }
 
-    /// Returns the original text.
-    pub(crate) fn text(&self) -> &str {
-        &self.text
-    }
-
     /// Returns the code without comments and literals. It has the same length and lines as the
     /// file.
     pub(crate) fn code(&self) -> &str {
