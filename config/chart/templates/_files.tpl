@@ -2,9 +2,9 @@
 `written` has the keys of `settings`. The address [::] includes IPv4. */}}
 
 {{- define "biplane.file.controller" -}}
-member = {{ quote .name }}
+controller = {{ quote .name }}
 tokens = "/etc/biplane/tokens/tokens"
-member_listen = "[::]:7410"
+peer_listen = "[::]:7410"
 {{- if .member.api }}
 api_listen = "[::]:7400"
 {{- end }}
