@@ -19,7 +19,7 @@ use crate::{Context, print, print_json};
 
 /// Arguments of `controller replace`.
 #[derive(Debug, clap::Args)]
-pub struct ReplaceArgs {
+pub(crate) struct ReplaceArgs {
     /// The controller to replace
     #[arg(value_name = "NAME", value_parser = MemberName::new)]
     name: MemberName,
@@ -55,7 +55,7 @@ pub struct ReplaceArgs {
 
 /// Arguments of `controller move`.
 #[derive(Debug, clap::Args)]
-pub struct MoveArgs {
+pub(crate) struct MoveArgs {
     /// The controller to move
     #[arg(value_name = "NAME", value_parser = MemberName::new)]
     name: MemberName,
@@ -75,7 +75,7 @@ struct AddressArgs {
     #[arg(long, value_name = "HOST")]
     address: Option<String>,
     /// Address for the other controllers
-    #[arg(long = "peer-address", alias = "member-address", value_name = "HOST:PORT", value_parser = address)]
+    #[arg(long = "peer-address", value_name = "HOST:PORT", value_parser = address)]
     member_address: Option<Address>,
     /// Address of its API
     #[arg(long, value_name = "HOST:PORT", value_parser = address)]
@@ -257,7 +257,7 @@ pub(super) async fn replace(
     let tokens = tokens(args.tokens.as_deref(), &authority, &active.cluster, &new)?;
     files.write(&authority, &active.cluster, &new, &text)?;
     files.check_trusted(reach, &authority, &active.member.name).await?;
-    files.write_new(&new, &text, &tokens, changes.lineage)?;
+    files.write_new(&new, &tokens, changes.lineage)?;
     let described = active.described(&text, &new);
     let body = ReplaceBody { version: active.version, text, hold, living, accept_site, reason };
     request(reach, CHANGES, &body, &files).await?;
