@@ -26,7 +26,7 @@ pub enum LogFormat {
 pub enum LoggingError {
     /// The filter is invalid.
     #[error(
-        "`{filter}` is not a log filter: {why}; write a level, for example `info`, or `info,raft=debug`"
+        "`{filter}` is not a log filter: {why}; write a level, for example `info`, or `info,biplane_gateway=debug`"
     )]
     Filter {
         /// The filter as given.
@@ -40,7 +40,7 @@ pub enum LoggingError {
 }
 
 /// Installs the process's logger. Call it once. `filter` is a level (`error`, `warn`, `info`,
-/// `debug`, `trace`), or levels by target, such as `info,raft=debug`.
+/// `debug`, `trace`), or levels by target, such as `info,biplane_gateway=debug`.
 pub fn init_logging(format: LogFormat, filter: &str) -> Result<(), LoggingError> {
     let registry = tracing_subscriber::registry().with(parse(filter)?);
     let installed = match format {
