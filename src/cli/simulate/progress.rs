@@ -58,12 +58,6 @@ impl Progress {
         ));
     }
 
-    /// Shows a text in the place of the bar.
-    pub(super) fn show_text(&self, words: impl FnOnce() -> String) {
-        self.bar.set_style(ProgressStyle::default_spinner());
-        self.bar.set_message(words());
-    }
-
     /// Hides the bar while `print` writes lines.
     pub(super) fn suspend(&self, print: impl FnOnce()) {
         self.bar.suspend(print);

@@ -9,7 +9,6 @@ use serde::Serialize;
 
 use super::{SimulateArgs, build};
 use crate::exit::{Exit, Failure};
-use crate::simulate::progress::{Goal, Progress};
 use crate::{print, print_json};
 
 /// The JSON output.
@@ -36,9 +35,9 @@ pub(super) fn run(args: &SimulateArgs, seed: u64, json: bool) -> Result<Exit, Fa
     tried.map_err(refused)?;
     let (scenario, _) = campaign::drawn(seed, &args.options());
     let events_before = scenario.actions.len();
-    let progress = Progress::new(Goal::Seeds(events_before as u64));
+    let progress = indicatif::ProgressBar::new_spinner();
     let mut go_on = |left: usize, tried: u64| {
-        progress.show_text(|| format!("{left} of {events_before} events left after {tried} runs"));
+        progress.set_message(format!("{left} of {events_before} events left after {tried} runs"));
         args.time.is_none_or(|time| progress.elapsed() < time)
     };
     let shrunk = shrink(&scenario, &mut go_on).map_err(|error| {
@@ -46,7 +45,7 @@ pub(super) fn run(args: &SimulateArgs, seed: u64, json: bool) -> Result<Exit, Fa
             format!("find a seed that fails: biplane simulate --search{}", args.repeat_options());
         Failure::failed(format!("seed {seed}: {error}"), next)
     })?;
-    progress.clear();
+    progress.finish_and_clear();
     let events = shrunk.scenario.actions.len();
     let seconds = shrunk.at / 1_000_000;
     let micros = shrunk.at % 1_000_000;
