@@ -10,7 +10,7 @@ Writes tests/data/released/COMMIT/STAGE.tar.xz with the program of a released co
 
 The first three are stages in the life of one cluster. Each archive holds the cluster file, the data directories and the files of
 agents and gateways, in answers.json what the API answered last, and in state.backup the state that a released program rebuilds
-from the store of controller `a`. None holds a key or certificate.
+from the store of controller `a`. A gateway's routes are valid only with its ca.crt. No archive holds a key.
 """
 
 import hashlib
@@ -55,7 +55,10 @@ def recover(cluster, binary, out):
     shutil.rmtree(copy, ignore_errors=True)
     shutil.rmtree(out, ignore_errors=True)
     shutil.copytree(cluster.dir / "a/data", copy)
-    known = ["--authority", cluster.dir, "--cluster-file", cluster.dir / "cluster.toml", "--routes", "backup"]
+    # Under ruleset 1, a store has no text of its configuration.
+    changed = cluster.processes.dir / "changed.toml"
+    active = changed if changed.exists() else cluster.dir / "cluster.toml"
+    known = ["--authority", cluster.dir, "--cluster-file", active, "--routes", "backup"]
     run(binary, "recover", out, "--from", copy, "--lost", "b,c", "--by", "operator", *known)
     return copy / "recovered.backup"
 
@@ -70,7 +73,7 @@ def save(cluster, commit, stage, by, last_answers=None):
     # The first release cannot rebuild a state without running, so the second does it.
     rebuilder = program(RELEASES[max(1, RELEASES.index(commit))])
     shutil.copy(recover(cluster, rebuilder, cluster.processes.dir / "recovered"), cluster.dir / "state.backup")
-    files = [cluster.dir / file for file in ["cluster.toml", "answers.json", "services.txt"]]
+    files = [cluster.dir / file for file in ["cluster.toml", "answers.json", "services.txt", "ca.crt"]]
     files += [*cluster.dir.glob("*.backup"), *(cluster.dir / f"{name}.toml" for name in OTHERS)]
     files += [file for file in cluster.dir.glob("[abc]/data/**/*") if file.suffix != ".journal"]
     files += [file for name in OTHERS for file in cluster.processes.dir.glob(f"{name}/**/*")]

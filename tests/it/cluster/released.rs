@@ -28,16 +28,18 @@ const STEP_TIMEOUT: Duration = Duration::from_secs(60);
 /// rendered when they are read.
 const NOT_STORED: &[(&str, &[&str])] = &[
     ("/v1/status", &["node", "leader", "members", "gateways", "warnings", "alarms"]),
-    ("/v1/status", &["ledger_time", "open_questions"]),
+    ("/v1/status", &["ledger_time", "open_questions", "round_trips"]),
     ("/v1/status/groups", &["decision", "because", "services", "drill_overdue"]),
-    ("/v1/status/groups/lease/holders", &["silent_ms", "trouble"]),
+    ("/v1/status/groups", &["readiness", "reasons"]),
+    // An agent that stops cleanly signs off after the last responses.
+    ("/v1/status/groups/lease", &["holders"]),
+    ("/v1/switchovers/advice", &["text"]),
     ("/v1/switchovers", &["seen_within_ms"]),
     ("/v1/switchovers/guards", &["value"]),
     ("/v1/asks", &["left_ms"]),
 ];
-/// Numeric fields that may have grown since the recording.
-const GROWING: &[&str] =
-    &["/v1/status/term", "/v1/status/applied", "/v1/status/ruleset", "/v1/routes/revision"];
+/// The endings of numeric fields that may have grown since the recording.
+const GROWING: &[&str] = &["/term", "/applied", "/ruleset", "/revision", "_failover_ms"];
 
 /// An unpacked archive of recorded data directories.
 struct Released {
@@ -136,14 +138,18 @@ impl Released {
         assert!(recorded.to_bytes() == file, "reading the backup has lost a field");
     }
 
-    /// Starts the gateway, and checks that it serves its stored route while no controller runs.
-    fn start_gateway(&self) -> Running {
-        let gateway = Running::biplane(&["gateway", &self.path("new/edge-1.toml")]);
+    /// Checks that the gateway serves its stored route while no controller runs.
+    fn check_stored_routes(&self) {
         // The first release stored no routes.
-        if self.read_json("edge-1/routes.json").is_some() {
-            self.check_gateway(&self.answers["/v1/routes"]["routes"]["web"]);
+        if self.read_json("edge-1/routes.json").is_none() {
+            return;
         }
-        gateway
+        // They are valid only with the authority of the recording.
+        let file = self.path("new/edge-1-recorded.toml");
+        let settings = fs::read_to_string(self.path("new/edge-1.toml")).unwrap();
+        fs::write(&file, settings.replace("ca.crt", "../ca.crt")).unwrap();
+        let _gateway = Running::biplane(&["gateway", &file]);
+        self.check_gateway(&self.answers["/v1/routes"]["routes"]["web"]);
     }
 
     fn check_gateway(&self, route: &Value) {
@@ -251,7 +257,11 @@ impl Released {
                 }
                 "/v1/events" => (old, new) = common_events(&old["events"], &new["events"]),
                 // New alarms may open, because no agent runs and the last drill becomes overdue.
-                "/v1/alarms" => new.as_array_mut().unwrap().retain(|alarm| has_id(&old, alarm)),
+                "/v1/alarms" => {
+                    // This kind follows the checks of the running controllers.
+                    old.as_array_mut().unwrap().retain(|alarm| alarm["kind"] != "not-ready");
+                    new.as_array_mut().unwrap().retain(|alarm| has_id(&old, alarm));
+                }
                 _ => {}
             }
             compare(path, &old, &new, &mut faults);
@@ -325,7 +335,11 @@ fn compare(path: &str, old: &Value, new: &Value, faults: &mut Vec<String>) {
     match (old, new) {
         (Value::Object(fields), Value::Object(_)) => {
             for (key, old) in fields {
-                if !NOT_STORED.iter().any(|(at, keys)| *at == path && keys.contains(&&**key)) {
+                // A text that has a structured reason is worded when it is read.
+                let is_worded = fields.get("reasons").is_some_and(|it| it[key].is_object());
+                if !is_worded
+                    && !NOT_STORED.iter().any(|(at, keys)| *at == path && keys.contains(&&**key))
+                {
                     compare(&format!("{path}/{key}"), old, &new[key], faults);
                 }
             }
@@ -333,7 +347,8 @@ fn compare(path: &str, old: &Value, new: &Value, faults: &mut Vec<String>) {
         (Value::Array(old), Value::Array(new)) if old.len() == new.len() => {
             old.iter().zip(new).for_each(|(old, new)| compare(path, old, new, faults));
         }
-        _ if old == new || (GROWING.contains(&path) && new.as_u64() > old.as_u64()) => {}
+        _ if old == new
+            || (GROWING.iter().any(|it| path.ends_with(it)) && new.as_u64() > old.as_u64()) => {}
         _ => faults.push(format!("{path} was {old}, and is {new}")),
     }
 }
@@ -351,8 +366,9 @@ fn opens(commit: &str, stage: &str) {
         succeed(&mut released.biplane(&restore));
     }
     released.start_services();
-    let mut processes = vec![released.start_gateway()];
-    processes.extend(released.start());
+    released.check_stored_routes();
+    let mut processes = Vec::from(released.start());
+    processes.push(Running::biplane(&["gateway", &released.path("new/edge-1.toml")]));
     released.check_raised();
     for (_, port) in MEMBERS {
         released.check_answers(port, stage);
