@@ -141,8 +141,10 @@ impl Controller {
         let applied = self.cx.ledger.apply(index, term, data);
         self.snapshot_due |= self.cx.ledger.ruleset() > ruleset;
         self.out.view_changed();
+        // A first raise is not one of the office's proposals, because the office begins with it.
+        let was_in_office = self.leader.leads();
         self.update_leader_role();
-        if self.leader.leads() && !data.is_empty() {
+        if was_in_office && self.leader.leads() && !data.is_empty() {
             self.leader.on_commit(&self.cx, &mut self.out);
         }
         self.out.set_replaying(index <= self.history);

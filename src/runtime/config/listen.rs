@@ -101,7 +101,7 @@ mod tests {
         assert!(all.proxies.len() == 2 && all.proxy_protocol.is_some() && all.free_bind);
         for (text, expected) in [
             ("proxies = []", "no client could connect"),
-            ("proxies = [\"10.0.0.0/33\"]", "`/33`"),
+            ("proxies = [\"10.0.0.0/33\"]", "`10.0.0.0/33` is not"),
             ("proxies = [\"balancer\"]", "`balancer` is not an IP address"),
             ("proxy_protocol = \"v3\"", "`v3`"),
         ] {

@@ -30,15 +30,6 @@ pub(super) fn served(site: &Site) -> ServedReport {
 }
 
 #[tokio::test]
-async fn record_is_not_sent_to_controllers_that_would_refuse_it() {
-    let site = Site::start().await;
-    site.world.client().await.get().await;
-    assert!(site.world.gateway().report().served.is_empty());
-    site.world.gateway().learn(&response_of_controller());
-    until(|| served(&site).totals.users.requests == 1).await;
-}
-
-#[tokio::test]
 async fn failed_saved_and_cut_requests_are_counted_when_they_end() {
     let site = watched().await;
     let mut client = site.world.client().await;

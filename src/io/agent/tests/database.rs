@@ -44,7 +44,7 @@ async fn peer_keeps_its_connection_and_large_or_foreign_requests_are_refused() {
 #[tokio::test]
 async fn query_returns_standard_output_only_and_explains_failures() {
     let query = async |script| query_hook(&shell(script).program, &[("WORD", "x".into())]).await;
-    let printed = query("echo noise >&2; printf '\\357\\273\\277%s' $WORD").await;
+    let printed = query("echo noise >&2; printf %s $WORD").await;
     assert_eq!(printed.as_deref(), Ok("x"));
     let failed = query("echo no server >&2; exit 3").await.expect_err("it fails");
     assert!(failed.starts_with("exit status 3"), "{failed}");

@@ -38,8 +38,7 @@ impl Sites {
     /// Adds a condition for each lost site.
     pub(crate) fn look(&mut self, cx: &Context, soft: &SoftState, all: &mut Conditions) {
         let before = std::mem::take(self);
-        let config = cx.ledger.config();
-        let Some(config) = config else { return };
+        let Some(config) = cx.ledger.config() else { return };
         for name in config.sites().into_keys() {
             let site = Site { cx, soft, config, name };
             if !site.is_in_trouble() {

@@ -340,14 +340,11 @@ fn failed_logins_are_logged_once_and_raise_alarm() {
 }
 
 #[test]
-fn early_failed_login_is_reported_once_all_members_joined() {
+fn failed_login_is_reported_before_the_third_controller_has_started() {
     let mut trio = Trio::new(Mode::Auto);
     trio.kill(MemberId(3));
     trio.run_until("a leader", |t| t.leader().is_some() && t.configured());
     let leader = trio.leader().expect("there is one");
     trio.feed(leader, Input::LoginsFailed { count: 10, from: "192.0.2.9".to_owned() });
-    trio.run(Duration::from_secs(30));
-    assert!(alarm_of(&trio, AlarmKind::Logins).is_none(), "the rules of then know no alarms");
-    trio.restart(MemberId(3));
     trio.run_until("an alarm", |t| alarm_of(t, AlarmKind::Logins).is_some());
 }

@@ -82,7 +82,7 @@ fn finishing_upgrade_requires_every_member_upgraded_or_lost() {
 fn is_on_west_with_alarm(trio: &Trio) -> bool {
     let has_alarm =
         |view: &View| view.ledger.alarms_kept().of_kind(AlarmKind::Failover).count() > 0;
-    trio.all_on("west") && trio.views().all(|view| has_alarm(&view))
+    trio.views().count() == 2 && trio.all_on("west") && trio.views().all(|view| has_alarm(&view))
 }
 
 /// Returns stopped controllers whose whole state is a log under `ruleset`.
@@ -176,6 +176,7 @@ fn controller_of_a_version_before_the_previous_is_refused_until_it_is_upgraded()
     assert!(!trio.view(old).in_quorum, "it must know that its routes may be old");
     trio.kill(MemberId(old));
     trio.restart(MemberId(old));
-    trio.run_until("it to follow", |trio| trio.all_on("west"));
+    trio.run(Duration::from_secs(5));
+    assert_eq!(trio.view(old).routes[&group("shop")].plane, plane("west"));
     assert!(!warnings(&trio).contains("0.4.0"), "{}", warnings(&trio));
 }

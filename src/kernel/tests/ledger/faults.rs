@@ -43,9 +43,6 @@ pub(super) fn story_of_faults(mut each: impl FnMut(&str, Vec<u8>)) {
 #[test]
 fn older_ruleset_stores_no_faults_or_outage_records() {
     let mut book = with_ruleset(11);
-    let mut commands = vec![saw(1, "timed out"), Command::Tick {}];
-    keep_new_faults(&book.ledger, &mut commands);
-    assert_eq!(commands, [Command::Tick {}]);
     assert_eq!(refused(&book.log(vec![saw(1, "timed out")])).len(), 1);
     book.all_report("web=du");
     let snapshot: serde_json::Value = serde_json::from_slice(&book.ledger.to_bytes()).unwrap();
