@@ -12,13 +12,18 @@ pub fn date_time(text: &str) -> Option<f64> {
         _ => date.replace(['/', '.'], "-"),
     };
     let clock = if rest.is_empty() { "00:00" } else { rest.strip_prefix(['T', 't', ' '])? };
-    // Spreadsheets write the hour with one digit.
-    let (hour, rest) = clock.split_once(':')?;
-    let rest = rest.trim_end().trim_end_matches("UTC").trim_end_matches("GMT").replace(' ', "");
-    let text = format!("{date}T{hour:0>2}:{rest}");
+    let end = clock.find(|c: char| !c.is_ascii_digit() && c != ':').unwrap_or(clock.len());
+    let (clock, rest) = clock.split_at(end);
+    // Spreadsheets leave out leading zeros.
+    let clock = Vec::from_iter(clock.split(':').map(|part| format!("{part:0>2}"))).join(":");
+    let zone = rest.trim_start_matches(|c: char| c.is_ascii_digit() || ".,".contains(c));
+    // `jiff` takes at most nanoseconds.
+    let fraction = &rest[..(rest.len() - zone.len()).min(".123456789".len())];
+    let zone = zone.trim().trim_end_matches("UTC").trim_end_matches("GMT");
+    let text = format!("{date}T{clock}{fraction}{zone}");
     let pieces = Pieces::parse(&text).ok()?;
     // A zone's name, as in `12:00[Europe/Berlin]`, must not be read as UTC.
-    if hour.is_empty() || pieces.time_zone_annotation().is_some() {
+    if !clock.contains(':') || pieces.time_zone_annotation().is_some() {
         return None;
     }
     let offset = pieces.to_numeric_offset().unwrap_or(Offset::UTC);
@@ -97,6 +102,7 @@ mod tests {
             assert_eq!(date_time(text), Some(1_709_296_200.0), "{text}");
         }
         assert_eq!(date_time("01.01.1970 1:00:00,5"), Some(3_600.5));
+        assert_eq!(date_time("1970-01-01 0:1:2.5000000000"), Some(62.5));
         assert_eq!(date_time("1970-01-02"), Some(86_400.0));
         for text in
             ["01/03/2024", "2024-02-30", "2024-03-01T25:00", "2024-03-01 1:00 PM", "2024-03-0é"]

@@ -10,7 +10,7 @@ use std::os::unix::fs::{MetadataExt as _, OpenOptionsExt as _, fchown};
 use std::path::{Path, PathBuf};
 
 pub use reserve::refill_reserve;
-pub use text::{TEXT_BYTES, decode, decode_lossy, read_bytes, read_text};
+pub use text::{TEXT_BYTES, decode, decode_ascii, decode_lossy, read_bytes, read_text};
 
 /// The mode of a file that only its owner can read.
 pub const PRIVATE: u32 = 0o600;

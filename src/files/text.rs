@@ -47,6 +47,15 @@ pub fn decode(bytes: &[u8]) -> io::Result<String> {
     Ok(text.into_owned())
 }
 
+/// Like [`decode`], for a file in which only comments and labels go beyond ASCII, so that they may be
+/// in any 8-bit encoding.
+///
+/// # Errors
+/// Fails with [`ErrorKind::InvalidData`] for UTF-16 without a mark.
+pub fn decode_ascii(bytes: &[u8]) -> io::Result<String> {
+    decode(decode_lossy(bytes).as_bytes())
+}
+
 /// Like [`decode`], but puts U+FFFD in the place of what is malformed.
 pub fn decode_lossy(bytes: &[u8]) -> Cow<'_, str> {
     UTF_8.decode(bytes).0
@@ -78,6 +87,12 @@ mod tests {
             let why = read(bytes, TEXT_BYTES).unwrap_err().to_string();
             assert!(why.ends_with("save it as UTF-8"), "{bytes:?}: {why}");
         }
+    }
+
+    #[test]
+    fn label_in_an_eight_bit_encoding_spoils_no_ascii() {
+        assert_eq!(decode_ascii(b"gr\xf6\xdfe,1").unwrap(), "gr\u{fffd}\u{fffd}e,1");
+        assert!(decode_ascii(b"a\0b\0").is_err());
     }
 
     #[test]

@@ -51,11 +51,14 @@ impl FromStr for Network {
     type Err = String;
 
     fn from_str(text: &str) -> Result<Self, String> {
-        if let Ok(address) = text.trim().parse::<IpAddr>() {
-            return Ok(address.into());
-        }
         let wrong = || format!("`{text}` is not an IP address or a network");
-        let network: IpNet = text.trim().parse().map_err(|_| wrong())?;
+        // The parser of `ipnet` refuses `10.0.0.0 / 8`, which stored cluster files may have.
+        let Some((address, bits)) = text.split_once('/') else {
+            return text.trim().parse::<IpAddr>().map(Self::from).map_err(|_| wrong());
+        };
+        let address = address.trim().parse().map_err(|_| wrong())?;
+        let bits = bits.trim().parse().map_err(|_| wrong())?;
+        let network = IpNet::new(address, bits).map_err(|_| wrong())?;
         // `::ffff:192.0.2.0/120` is 192.0.2.0/24.
         if let (narrow @ IpAddr::V4(_), bits @ 96..) =
             (network.addr().to_canonical(), network.prefix_len())
@@ -75,6 +78,14 @@ impl fmt::Display for Network {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn spellings_that_releases_have_stored_are_read() {
+        for text in ["10.0.0.0 / 8", "10.0.0.0/008"] {
+            assert_eq!(text.parse::<Network>().unwrap().to_string(), "10.0.0.0/8");
+        }
+        assert!("010.0.0.0/8".parse::<Network>().is_err());
+    }
 
     #[test]
     fn network_contains_plain_and_ipv4_mapped_addresses() {

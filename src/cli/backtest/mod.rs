@@ -3,11 +3,12 @@
 mod credentials;
 mod prometheus;
 
+use std::fs::File;
 use std::io::ErrorKind;
 use std::path::{Path, PathBuf};
 
 use biplane_backtest::{self as backtest, Options, Report};
-use biplane_files::{decode, read_bytes, read_text};
+use biplane_files::{decode_ascii, read_bytes};
 use biplane_kernel::insight::LEARNING_WINDOWS;
 use serde::Serialize;
 
@@ -91,12 +92,12 @@ impl From<backtest::Failure> for Failure {
 }
 
 fn read(path: &Path) -> Result<String, Failure> {
-    let text = if path == Path::new("-") {
-        read_bytes(std::io::stdin(), FILE_BYTES).and_then(|bytes| decode(&bytes))
+    let bytes = if path == Path::new("-") {
+        read_bytes(std::io::stdin(), FILE_BYTES)
     } else {
-        read_text(path, FILE_BYTES)
+        File::open(path).and_then(|file| read_bytes(file, FILE_BYTES))
     };
-    text.map_err(|error| match error.kind() {
+    bytes.and_then(|bytes| decode_ascii(&bytes)).map_err(|error| match error.kind() {
         ErrorKind::FileTooLarge => Failure::failed(
             format!("the file is longer than {} MiB", FILE_BYTES >> 20),
             "export a shorter time, or fewer columns",

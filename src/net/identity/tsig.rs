@@ -2,11 +2,12 @@
 //! as `dig -y` takes it.
 
 use std::fmt;
+use std::fs::File;
 use std::io;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
-use biplane_files::read_text;
+use biplane_files::{decode_ascii, read_bytes};
 use domain::tsig::{Algorithm, Key, KeyName};
 use domain::utils::base64;
 use sha2::{Digest as _, Sha256};
@@ -39,7 +40,8 @@ impl TsigKey {
     /// # Errors
     /// Fails if the file cannot be read, or has no usable key.
     pub fn read(path: &Path) -> Result<Self, TsigError> {
-        let text = read_text(path, KEY_FILE_BYTES)
+        let text = File::open(path)
+            .and_then(|file| decode_ascii(&read_bytes(file, KEY_FILE_BYTES)?))
             .map_err(|error| TsigError::Unreadable { path: path.to_owned(), error })?;
         Self::parse(&text).map_err(|why| TsigError::Invalid { path: path.to_owned(), why })
     }
@@ -169,6 +171,13 @@ mod tests {
             std::fs::write(&file, &text).unwrap();
             assert_eq!(TsigKey::read(file.path()).unwrap(), due, "{text}");
         }
+        let file = tempfile::NamedTempFile::new().unwrap();
+        std::fs::write(
+            &file,
+            [b"# Schl\xfcssel\n", bind("hmac-sha256", SECRET).as_bytes()].concat(),
+        )
+        .unwrap();
+        assert_eq!(TsigKey::read(file.path()).unwrap(), due, "a comment in Latin-1");
         assert_ne!(TsigKey::parse(&bind("hmac-sha512", SECRET)), Ok(due));
     }
 
