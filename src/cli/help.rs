@@ -58,7 +58,7 @@ const GUESSES: &[(&[&str], &str)] = &[
         &["list", "ls", "ps", "health", "info", "show", "groups", "planes", "watch"],
         "`biplane status` shows groups, planes, controllers and gateways",
     ),
-    (&["member", "members"], "`biplane controller list` lists the controllers"),
+    (&["member", "members"], "`biplane controller` lists, replaces and moves controllers"),
     (&["holder"], "`biplane agent remove NAME` removes an agent"),
     (&["drain"], "`biplane exclude PLANE` excludes a plane as a target"),
     (&["undrain"], "`biplane include PLANE` ends an exclusion"),
@@ -213,7 +213,7 @@ mod tests {
     #[test]
     fn removed_command_is_refused_with_its_replacement() {
         for (line, tip) in [
-            ("member list", "`biplane controller list`"),
+            ("member list", "`biplane controller`"),
             ("holder remove db-1", "`biplane agent remove NAME`"),
             ("drain east", "`biplane exclude PLANE`"),
             ("undrain east", "`biplane include PLANE`"),

@@ -381,11 +381,6 @@ impl Node {
         self.shell.view()
     }
 
-    /// Returns the address of the API, if there is one.
-    pub fn api_address(&self) -> Option<SocketAddr> {
-        self.api.as_ref().map(|api| api.address)
-    }
-
     /// Returns the address of the DNS server, if there is one.
     pub fn dns_address(&self) -> Option<SocketAddr> {
         self.dns.as_ref().map(|dns| dns.local_addr())

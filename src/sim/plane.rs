@@ -2,7 +2,6 @@
 //! in one of several ways, and each observer's link to each plane can be cut separately.
 
 use std::collections::BTreeMap;
-use std::net::SocketAddr;
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -392,11 +391,6 @@ fn sees_errors(service: &Service) -> bool {
 fn longest_timeout(service: &Service) -> Micros {
     let micros = targets(service).map(|target| target.timeout.as_micros()).max();
     Micros::try_from(micros.unwrap_or(0)).unwrap_or(Micros::MAX)
-}
-
-/// Converts a socket address to an endpoint.
-pub fn endpoint(address: SocketAddr) -> Endpoint {
-    Endpoint { host: address.ip().to_string(), port: address.port() }
 }
 
 /// Returns a check's timeout in the simulator's true time, which no clock drift affects.

@@ -25,7 +25,7 @@ use std::sync::Arc;
 use axum::extract::State;
 use axum::response::Response;
 use biplane_kernel::controller::Action;
-use biplane_kernel::ledger::TokenChange;
+use biplane_kernel::ledger::{PREVIOUS_RULESET, TokenChange};
 use biplane_model::{MemberName, PersonId, Principal};
 use biplane_net::identity::{Current, OwnCertificate};
 use biplane_net::outbound::Outbound;
@@ -118,6 +118,15 @@ async fn ready(state: &ApiState) -> Result<&SingleSignOn, Problem> {
     let sso = state.sso.as_deref();
     let sso = sso.ok_or_else(|| Problem::new(ProblemKind::NotFound, NOT_SET_UP, next))?;
     wait_for_local_state(state).await?;
+    let ruleset = state.backend.view().borrow().as_ref().map_or(0, |view| view.ledger.ruleset());
+    // A leader of 0.4.0 may still decide by rules that count a person's token and login as two people.
+    if ruleset < PREVIOUS_RULESET {
+        let why = format!(
+            "the cluster uses ruleset {ruleset}, and single sign-on needs {PREVIOUS_RULESET}"
+        );
+        let next = "use a token until `biplane upgrade finish` has run";
+        return Err(Problem::new(ProblemKind::Unavailable, why, next));
+    }
     Ok(sso)
 }
 

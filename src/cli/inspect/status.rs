@@ -4,6 +4,7 @@ use std::io::IsTerminal as _;
 use std::time::Duration;
 
 use biplane_kernel::controller::Status;
+use biplane_kernel::ledger::PREVIOUS_RULESET;
 use biplane_model::{GroupName, ServiceName, nearest};
 
 use crate::client::reach;
@@ -83,6 +84,12 @@ pub(crate) fn run(args: &StatusArgs, context: &Context) -> Result<Exit, Failure>
 fn once(args: &StatusArgs, context: &Context) -> Result<Exit, Failure> {
     let reach = reach::Reach::open(&context.shared)?;
     let (mut status, refused) = block_on(reach.read::<Status>("/v1/status", args.stale))??;
+    // An old controller answers without knowing why an upgraded one stays away.
+    if status.config_version > 0 && (1..PREVIOUS_RULESET).contains(&status.ruleset) {
+        let warning = "the cluster is older than a finished 0.4.0: restart no controller with this program before \
+                       `biplane upgrade check` allows it";
+        status.warnings.insert(0, warning.to_owned());
+    }
     if let Some(group) = &args.group {
         // Without a quorum, this controller may not know the group yet.
         keep_only(&mut status, group).map_err(|unknown| refused.clone().unwrap_or(unknown))?;

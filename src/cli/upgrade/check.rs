@@ -114,11 +114,18 @@ fn problems_of(status: &Status, all: &[Controller], next: Option<&Controller>) -
         ));
     }
     if status.ruleset < PREVIOUS_RULESET {
-        problems.push(format!(
-            "this program joins a running cluster only from ruleset {PREVIOUS_RULESET} on, and this one uses {}: \
-             {OLDER_CLUSTER_ADVICE}",
-            status.ruleset
-        ));
+        let advice = if all.iter().all(|it| it.ruleset >= Some(PREVIOUS_RULESET)) {
+            "run `biplane upgrade finish` first".to_owned()
+        } else if let Some(early) = all.iter().find(|it| it.ruleset == Some(RULESET)) {
+            format!(
+                "start the previous program on {} again. Then {OLDER_CLUSTER_ADVICE}",
+                early.name
+            )
+        } else {
+            OLDER_CLUSTER_ADVICE.to_owned()
+        };
+        let ruleset = status.ruleset;
+        problems.push(format!("the cluster uses ruleset {ruleset}, and this program needs {PREVIOUS_RULESET} to join it: {advice}"));
     }
     let Some(next) = next else { return problems };
     let others = all.iter().filter(|it| it.healthy && it.name != next.name).count();

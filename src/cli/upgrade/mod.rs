@@ -81,7 +81,8 @@ async fn finish(
     if json {
         print_json(&serde_json::json!({ "ruleset": ruleset, "backup": written }))?;
     } else {
-        print(&format!("the upgrade is finished: the cluster uses ruleset {ruleset}\n"));
+        let which = if ruleset == PREVIOUS_RULESET { " to 0.4.0" } else { "" };
+        print(&format!("the upgrade{which} is finished: the cluster uses ruleset {ruleset}\n"));
     }
     Ok(Exit::Done)
 }

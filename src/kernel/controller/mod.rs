@@ -211,6 +211,7 @@ pub struct Controller {
     log_entries: usize,
     /// Whether this turn writes a snapshot however short the log is. One follows each raise and
     /// precedes each clean stop, so that a later version has few entries to replay under old rules.
+    #[serde(default)]
     snapshot_due: bool,
 }
 

@@ -9,6 +9,7 @@ use biplane_model::whole_ms;
 use super::events::{
     log_alarm, log_approval_request, log_config, log_drill, log_shift, log_switchover,
 };
+use super::member::raising::log_first_raise;
 use super::member::slowness::{self, Slowness};
 use super::peer::PeerMessage;
 use super::{Controller, Level, Measure, Output, Traffic, limits};
@@ -148,6 +149,7 @@ impl Controller {
             self.leader.on_commit(&self.cx, &mut self.out);
         }
         self.out.set_replaying(index <= self.history);
+        log_first_raise(&self.cx, &mut self.out, ruleset);
         for change in applied {
             self.on_applied(&change);
             if self.leader.leads() {

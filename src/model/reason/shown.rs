@@ -55,13 +55,6 @@ impl Reasons {
         structured.iter().cloned().chain(rest).collect()
     }
 
-    /// Returns the legacy sentence of the field `name`: the fixed text that rulesets below 9 store,
-    /// which does not depend on the server's version. If the field has no structured form, returns
-    /// `shown`, its rendered text.
-    pub fn legacy(&self, name: &str, shown: &str) -> String {
-        self.get(name).map_or_else(|| shown.to_owned(), Reason::legacy)
-    }
-
     /// Returns whether every field is plain text.
     pub fn is_empty(&self) -> bool {
         self.0.is_empty()

@@ -88,14 +88,6 @@ impl AgentSettings {
         rest.listen.take_if(|_| old.listen.is_none());
         rest == *old
     }
-
-    /// Returns the units of each group that has any.
-    pub fn units(&self) -> impl Iterator<Item = (&GroupName, &[String])> {
-        self.applications
-            .iter()
-            .map(|(group, it)| (group, it.units.as_slice()))
-            .filter(|(_, it)| !it.is_empty())
-    }
 }
 
 labelled! {

@@ -81,7 +81,7 @@ use standalone_observers::StandaloneObserver;
 use truth::note_truth;
 use using::Resolvers;
 
-use crate::action::{Action, ProcessSelector};
+use crate::action::Action;
 use crate::counts::{Class, Counts};
 use crate::database::Database;
 use crate::gateway::Gateway;
@@ -348,11 +348,6 @@ impl World {
     /// Returns the leader with the highest term.
     pub fn leader(&self) -> Option<usize> {
         self.processes.leader()
-    }
-
-    /// Resolves `who` to the nodes that it currently refers to.
-    pub fn who(&self, who: ProcessSelector) -> Vec<usize> {
-        self.processes.who(who)
     }
 
     /// Returns the plane in the last answer, even an expired one, of each resolver that queries one

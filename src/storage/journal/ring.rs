@@ -83,11 +83,6 @@ impl Ring {
         })
     }
 
-    /// Returns whether a segment is being written.
-    pub const fn writes(&self) -> bool {
-        self.current.is_some()
-    }
-
     /// Begins a segment. A segment that was being written is closed without an end block.
     pub fn begin(&mut self, header: &Header, kernel: &[u8]) -> Result<(), RingError> {
         self.leave();

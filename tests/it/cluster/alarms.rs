@@ -124,10 +124,8 @@ fn asking(pager: &Pager) -> World {
         pager.address
     );
     let file = written(&world, &(text + &notify), &[("mode = \"auto\"", "mode = \"ask\"")]);
-    until(LIMIT, || match world.biplane(&["config", "apply", &file, "--reason", "ask first"]) {
-        (Some(0), _) => Ok(()),
-        (_, output) => Err(output),
-    });
+    let (code, output) = world.biplane(&["config", "apply", &file, "--reason", "ask first"]);
+    assert_eq!(code, Some(0), "{output}");
     world.wait_until_healthy(EAST);
     world
 }

@@ -100,12 +100,7 @@ fn events_follow_exits_when_its_pipe_is_closed() {
             &FreezeBody { on, reason: String::new(), for_ms: None, abort: false },
         )
     };
-    until(LIMIT, || {
-        freeze(true)?;
-        let kept = world.api().get("/v1/events")?;
-        let some = kept["events"].as_array().is_some_and(|events| !events.is_empty());
-        if some { Ok(()) } else { Err(kept.to_string()) }
-    });
+    freeze(true).unwrap();
     let mut command = std::process::Command::new(BIPLANE);
     command.args(["events", "--follow"]).env("BIPLANE_DIR", world.cluster_dir());
     let mut child = command.stdout(std::process::Stdio::piped()).spawn().unwrap();

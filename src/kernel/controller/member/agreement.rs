@@ -27,6 +27,7 @@ pub(crate) struct Agreement {
     /// When the leader may next propose a newer ruleset.
     raise_at: Moment,
     /// The term in which this controller has proposed the raise that must precede its decisions.
+    #[serde(default)]
     first_raise_term: u64,
     /// Whether this controller has stopped applying entries.
     halted: bool,

@@ -12,7 +12,7 @@ use serde::{Deserialize, Serialize};
 use super::peers::Peers;
 use crate::controller::alarm::conditions::Conditions;
 use crate::controller::versions::{Raise, UpgradeShown};
-use crate::controller::{Action, Context, Refusal, RefusalKind, Sink, limits};
+use crate::controller::{Action, Context, Level, Refusal, RefusalKind, Sink, limits};
 use crate::ledger::{AlarmKind, PREVIOUS_RULESET, RULESET};
 
 /// The default of [`crate::controller::Boot::ruleset`].
@@ -62,9 +62,26 @@ pub(crate) fn first_raise(cx: &Context, peers: &Peers, own: u32) -> Option<u32> 
 /// Says why this controller does not talk to `peer`.
 pub(crate) fn outdated_peer(cx: &Context, peer: MemberId) -> String {
     let name = cx.roster().get(peer).map_or_else(|| peer.to_string(), |it| it.name.to_string());
+    let advice = if cx.ledger.ruleset() >= PREVIOUS_RULESET {
+        format!("restart {name} with this version")
+    } else {
+        format!("start the previous program here again. Then {OLDER_CLUSTER_ADVICE}")
+    };
     format!(
-        "controller {name} runs a version before 0.4.0, so this controller does not work with it: {OLDER_CLUSTER_ADVICE}"
+        "controller {name} runs a version before 0.4.0, so this controller does not work with it: {advice}"
     )
+}
+
+/// Announces the raise of an old store from `before`, which nobody has asked for.
+pub(crate) fn log_first_raise(cx: &Context, out: &mut Sink, before: u32) {
+    let now = cx.ledger.ruleset();
+    if before < PREVIOUS_RULESET && now >= PREVIOUS_RULESET && !is_new(cx) {
+        let text = format!(
+            "the ruleset rose from {before} to {now}, so no version before 0.4.0 can run this cluster any more. \
+             The way back is before-ruleset-{now}.backup in the data directory"
+        );
+        out.event(Level::Warn, "upgrade", None, text);
+    }
 }
 
 /// Returns a warning while a leader of 0.4.0 decides by rules that this version only replays.

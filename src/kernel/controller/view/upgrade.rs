@@ -8,6 +8,7 @@ use serde::{Deserialize, Serialize};
 
 use super::published::View;
 use crate::controller::versions::{Raise, UpgradeShown};
+use crate::ledger::PREVIOUS_RULESET;
 
 /// The response of `GET /v1/upgrade`.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -56,9 +57,13 @@ impl View {
             let by_itself = raise_in_ms.map_or_else(String::new, |ms| {
                 format!(", or it happens in {}", spoken_span(Duration::from_millis(ms)))
             });
+            let state = if ruleset == PREVIOUS_RULESET {
+                "are upgraded, and can still go back to 0.4.0"
+            } else {
+                "know a newer ruleset"
+            };
             return Some(format!(
-                "all controllers are upgraded, and can still go back. `biplane upgrade finish` raises the ruleset from \
-                 {ruleset} to {ready}{by_itself}"
+                "all controllers {state}. `biplane upgrade finish` raises the ruleset from {ruleset} to {ready}{by_itself}"
             ));
         }
         let newest = known.values().flatten().copied().max().filter(|_| self.cluster.is_some())?;

@@ -140,6 +140,9 @@ fn old_store_is_raised_before_anything_else_is_logged() {
             trio.disks[&MemberId(1)].entries.iter().find(|it| it.index > 2 && !it.data.is_empty());
         let (first, _) = Envelope::decode(&new.expect("an entry").data).expect("an envelope");
         assert_eq!(first.commands, [Command::Raise { ruleset: PREVIOUS_RULESET }], "{ruleset}");
+        assert!(
+            trio.trace.iter().any(|it| it.contains("The way back is before-ruleset-14.backup"))
+        );
         // The third controller may still have the previous release.
         assert_eq!(in_force(&trio), PREVIOUS_RULESET);
         assert_eq!(snapshot_ruleset(&trio, 2), Some(PREVIOUS_RULESET));
@@ -169,7 +172,7 @@ fn controller_of_a_version_before_the_previous_is_refused_until_it_is_upgraded()
     let old = (2..=3).find(|id| trio.leader() != Some(MemberId(*id))).expect("a follower");
     run_version(&mut trio, &[old], PREVIOUS_RULESET - 1, Raise::AtOnce);
     assert!(warnings(&trio).contains("runs a version before 0.4.0"), "{}", warnings(&trio));
-    assert!(warnings(&trio).contains("or stop all controllers"), "{}", warnings(&trio));
+    assert!(warnings(&trio).contains("with this version"), "{}", warnings(&trio));
     trio.set_plane("east", false);
     trio.run(Duration::from_secs(20));
     assert_eq!(trio.view(1).routes[&group("shop")].plane, plane("west"));
