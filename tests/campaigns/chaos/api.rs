@@ -45,7 +45,14 @@ impl Api {
     pub(crate) fn make_token(&self, name: &str, role: AccessRole) -> Result<String, ApiError> {
         let (token, hash) = new_token(biplane_runtime::clock::Clock.entropy());
         let name = PrincipalName::new(name).expect("a short word");
-        let body = NewToken { name, role, groups: Default::default(), hash, expires: None };
+        let body = NewToken {
+            name,
+            role,
+            groups: Default::default(),
+            teams: Default::default(),
+            hash,
+            expires: None,
+        };
         block_on(self.client.post_json::<_, ()>("/v1/tokens", &body, None)).map(|_| token)
     }
 

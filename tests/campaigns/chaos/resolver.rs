@@ -294,6 +294,8 @@ fn unbound(dir: &Path) -> Result<Child, String> {
     command.stdin(Stdio::null()).stdout(Stdio::null()).stderr(log);
     let child = command.spawn().map_err(|error| format!("unbound: {error}"))?;
     let server = LISTENS.parse().expect("an address");
-    until(LIMIT, || Ok(block_on(ask_addresses(server, &name(0), QUERY_TIMEOUT))?))?;
+    until(LIMIT, || {
+        block_on(ask_addresses(server, &name(0), QUERY_TIMEOUT)).map_err(|error| error.to_string())
+    })?;
     Ok(child)
 }

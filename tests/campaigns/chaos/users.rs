@@ -108,14 +108,16 @@ impl User {
 
 /// Queries a node's DNS server for a group's epoch and plane.
 pub(crate) fn resolve(node: usize, group: usize) -> Result<(u64, String), String> {
-    let shown = block_on(ask_epoch(dns(node), &name(group), USER_TIMEOUT))?;
+    let shown = block_on(ask_epoch(dns(node), &name(group), USER_TIMEOUT))
+        .map_err(|error| error.to_string())?;
     Ok((shown.epoch.counter, shown.plane.to_string()))
 }
 
 /// Returns the plane whose address a node's DNS server gives for a group's name.
 pub(crate) fn resolve_address(node: usize, group: usize) -> Result<usize, String> {
     let server: SocketAddr = dns(node);
-    let found = block_on(ask_addresses(server, &name(group), USER_TIMEOUT))?;
+    let found = block_on(ask_addresses(server, &name(group), USER_TIMEOUT))
+        .map_err(|error| error.to_string())?;
     let is = |plane: &usize| found == [std::net::IpAddr::from(address(*plane))];
     (0..PLANES.len()).find(is).ok_or_else(|| format!("{found:?}"))
 }

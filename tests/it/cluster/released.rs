@@ -36,7 +36,7 @@ const NOT_STORED: &[(&str, &[&str])] = &[
     ("/v1/switchovers/advice", &["text"]),
     ("/v1/switchovers", &["seen_within_ms"]),
     ("/v1/switchovers/guards", &["value"]),
-    ("/v1/asks", &["left_ms"]),
+    ("/v1/asks", &["left_ms", "advice"]),
 ];
 /// The endings of numeric fields that may have grown since the recording.
 const GROWING: &[&str] = &["/term", "/applied", "/ruleset", "/revision", "_failover_ms"];
