@@ -39,7 +39,7 @@ const NOT_STORED: &[(&str, &[&str])] = &[
     ("/v1/asks", &["left_ms", "advice"]),
 ];
 /// The endings of numeric fields that may have grown since the recording.
-const GROWING: &[&str] = &["/term", "/applied", "/ruleset", "/revision", "_failover_ms"];
+const GROWING: &[&str] = &["/term", "/applied", "/ruleset", "/revision"];
 
 /// An unpacked archive of recorded data directories.
 struct Released {
