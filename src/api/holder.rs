@@ -64,12 +64,6 @@ pub struct ProcessesBody {
     pub processes: BTreeMap<GroupName, ProcessReport>,
 }
 
-impl ProcessesBody {
-    pub const fn new(holder: Holder, processes: BTreeMap<GroupName, ProcessReport>) -> Self {
-        Self { holder, acts: BTreeMap::new(), unwell: BTreeMap::new(), processes }
-    }
-}
-
 /// Body of `PUT /v1/holders/{name}/database`.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[cfg_attr(feature = "schemas", derive(schemars::JsonSchema))]

@@ -375,8 +375,9 @@ mod tests {
     use super::*;
 
     fn rows(bytes: &[u8]) -> Result<Vec<(f64, f64)>, String> {
-        let table = read(&plain(&decode(bytes).unwrap()), &mut Vec::new())
-            .map_err(|failure| failure.what)?;
+        let table =
+            read(&plain(&decode(bytes).map_err(|error| error.to_string())?), &mut Vec::new())
+                .map_err(|failure| failure.what)?;
         let rows = table.seconds.iter().copied().zip(table.columns[0].values.iter().copied());
         Ok(rows.filter(|(_, value)| !value.is_nan()).collect())
     }

@@ -36,6 +36,10 @@ pub(super) struct Unsigned<'a> {
 
 impl Credentials {
     /// Returns the headers that authorize a request to Route 53.
+    #[allow(
+        clippy::unwrap_in_result,
+        reason = "only a parameter that is not set fails the builder"
+    )]
     pub(super) fn sign(
         &self,
         request: &Unsigned<'_>,

@@ -66,8 +66,8 @@ mod tests {
     use super::*;
 
     fn read(bytes: &[u8], most: u64) -> io::Result<String> {
-        let file = tempfile::NamedTempFile::new().unwrap();
-        std::fs::write(&file, bytes).unwrap();
+        let file = tempfile::NamedTempFile::new()?;
+        std::fs::write(&file, bytes)?;
         read_text(file.path(), most)
     }
 

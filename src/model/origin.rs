@@ -8,7 +8,6 @@ named! {
     /// The operation or the person that a move comes from.
     #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
     #[cfg_attr(feature = "schemas", derive(schemars::JsonSchema))]
-    #[non_exhaustive]
     pub enum Origin {
         /// An operator's own command.
         Operator = "operator",

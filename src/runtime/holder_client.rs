@@ -275,7 +275,9 @@ impl HolderClient {
                 AgentInput::Resigned(groups)
             }
             AgentOutput::Processes(reports) => {
-                let body = ProcessesBody::new(self.holder.clone(), reports);
+                let (holder, acts, unwell) =
+                    (self.holder.clone(), BTreeMap::new(), BTreeMap::new());
+                let body = ProcessesBody { holder, acts, unwell, processes: reports };
                 let refused = self.put::<_, LeasesBody>("started", &body).await?.refused;
                 let accepted =
                     body.processes.into_iter().filter(|(group, _)| !refused.contains_key(group));

@@ -220,7 +220,6 @@ labelled! {
 labelled! {
     /// An operator's work that moves no group, and whose result no client waits for.
     #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-    #[non_exhaustive]
     pub enum Chore {
         /// Reads the state without a quorum.
         Look = "look",

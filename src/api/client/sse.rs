@@ -50,6 +50,7 @@ impl Default for SseReader {
 
 impl SseReader {
     /// Parses the next chunk, and appends completed events to `out`.
+    #[allow(clippy::unwrap_in_result, reason = "no input can close the channel")]
     pub(super) fn take(&mut self, chunk: Bytes, out: &mut Vec<SseEvent>) -> Result<(), SseError> {
         self.held += chunk.len();
         if self.held > ANSWER_BYTES {

@@ -158,8 +158,7 @@ pub(super) fn maintain(args: MaintainArgs, context: &Context) -> Result<Exit, Fa
     let reach = Reach::open(&context.shared)?;
     block_on(async {
         let target = Target::find(reach, &name).await?;
-        let mut body = MaintenanceBody::default();
-        (body.on, body.plane, body.for_ms, body.reason) = (!end, plane, in_ms(span), reason);
+        let body = MaintenanceBody { on: !end, plane, for_ms: in_ms(span), reason };
         target.send("maintenance", &body).await?;
         let is_done = |it: &DatabaseSummary| match &it.order {
             Some(order) => !end && order.unconfirmed.is_empty(),
@@ -187,19 +186,13 @@ pub(super) fn maintain(args: MaintainArgs, context: &Context) -> Result<Exit, Fa
     })?
 }
 
-fn standby_body(reason: String) -> StandbyBody {
-    let mut body = StandbyBody::default();
-    body.reason = reason;
-    body
-}
-
 pub(super) fn restart(args: RestartArgs, context: &Context) -> Result<Exit, Failure> {
     let Subject { name, reason } = args.which;
     let reach = Reach::open(&context.shared)?;
     block_on(async {
         let target = Target::find(reach, &name).await?;
         target.check_standby()?;
-        target.send("restart-standby", &standby_body(reason)).await?;
+        target.send("restart-standby", &StandbyBody { reason }).await?;
         let Target { name, standby, .. } = &target;
         let is_done = |it: &DatabaseSummary| {
             let server = it.servers.get(standby);
@@ -238,7 +231,7 @@ pub(super) fn rebuild(args: RebuildArgs, context: &Context) -> Result<Exit, Fail
                 next,
             ));
         }
-        target.send("rebuild-standby", &standby_body(reason)).await?;
+        target.send("rebuild-standby", &StandbyBody { reason }).await?;
         let database = target.wait(CONFIRMED_WITHIN, |it| it.order.is_none()).await?;
         if database.order.is_some() {
             return Err(target.not_done(&database, "has not begun its rebuild"));

@@ -4,7 +4,6 @@ use std::path::PathBuf;
 
 /// The directories that one store copies to the other plane.
 #[derive(Clone, Debug, PartialEq, Eq)]
-#[non_exhaustive]
 pub struct FilesSettings {
     pub paths: Vec<CopiedPath>,
     /// Patterns of rsync for what stays on its host.
@@ -15,7 +14,6 @@ pub struct FilesSettings {
 
 /// One directory of a store.
 #[derive(Clone, Debug, PartialEq, Eq)]
-#[non_exhaustive]
 pub struct CopiedPath {
     /// The path as `agent.toml` has it, by which both hosts know the directory.
     pub name: String,
@@ -23,19 +21,9 @@ pub struct CopiedPath {
 }
 
 impl FilesSettings {
-    pub const fn new(paths: Vec<CopiedPath>, exclude: Vec<String>, key: PathBuf) -> Self {
-        Self { paths, exclude, key }
-    }
-
     pub(super) fn names(&self) -> Vec<String> {
         let mut names = Vec::from_iter(self.paths.iter().map(|it| it.name.clone()));
         names.sort();
         names
-    }
-}
-
-impl CopiedPath {
-    pub const fn new(name: String, path: PathBuf) -> Self {
-        Self { name, path }
     }
 }

@@ -27,9 +27,9 @@ impl Drop for Host {
 }
 
 fn open(dir: &Path) -> Arc<Files> {
-    let paths = vec![CopiedPath::new("data".to_owned(), dir.join("data"))];
+    let paths = vec![CopiedPath { name: "data".to_owned(), path: dir.join("data") }];
     Files::open(
-        FilesSettings::new(paths, vec!["/cache".to_owned()], dir.join("key")),
+        FilesSettings { paths, exclude: vec!["/cache".to_owned()], key: dir.join("key") },
         dir.join("agent"),
     )
 }

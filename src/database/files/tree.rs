@@ -79,7 +79,6 @@ fn version(path: &Path, file: &Metadata) -> u64 {
 
 /// The files that one copy has set aside.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize)]
-#[non_exhaustive]
 pub struct SetAside {
     /// The time at which they were set aside.
     pub id: String,

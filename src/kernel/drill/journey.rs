@@ -6,7 +6,6 @@ use serde::{Deserialize, Serialize};
 /// The progress of a drill's journey.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[cfg_attr(feature = "schemas", derive(schemars::JsonSchema))]
-#[non_exhaustive]
 pub struct Journey {
     /// The number of calls that have succeeded.
     pub passed: u8,

@@ -7,7 +7,6 @@ use serde::{Deserialize, Serialize};
 /// The controllers' order for the processes on the active plane.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[cfg_attr(feature = "schemas", derive(schemars::JsonSchema))]
-#[non_exhaustive]
 pub struct ProcessOrder {
     /// The log index of the planned move that waits for a report.
     #[serde(default, skip_serializing_if = "Option::is_none")]
@@ -21,7 +20,6 @@ pub struct ProcessOrder {
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 #[cfg_attr(feature = "schemas", derive(schemars::JsonSchema))]
 #[serde(rename_all = "kebab-case")]
-#[non_exhaustive]
 pub enum ProcessState {
     Starting,
     /// The last start failed. The agent keeps trying.
@@ -35,7 +33,6 @@ pub enum ProcessState {
 /// An agent's report about an application's processes.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 #[cfg_attr(feature = "schemas", derive(schemars::JsonSchema))]
-#[non_exhaustive]
 pub struct ProcessReport {
     /// Grows with each new report of one agent process.
     pub seq: u64,

@@ -34,7 +34,6 @@ pub struct DataLoss {
 /// The loss of one store.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[cfg_attr(feature = "schemas", derive(schemars::JsonSchema))]
-#[non_exhaustive]
 pub struct StoreLoss {
     pub engine: EngineKind,
     /// The most that is lost. Absent if there is no bound.

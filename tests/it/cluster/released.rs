@@ -347,6 +347,8 @@ fn compare(path: &str, old: &Value, new: &Value, faults: &mut Vec<String>) {
         (Value::Array(old), Value::Array(new)) if old.len() == new.len() => {
             old.iter().zip(new).for_each(|(old, new)| compare(path, old, new, faults));
         }
+        // They include an open outage up to the moment of reading.
+        _ if path.ends_with("_failover_ms") => {}
         _ if old == new
             || (GROWING.iter().any(|it| path.ends_with(it)) && new.as_u64() > old.as_u64()) => {}
         _ => faults.push(format!("{path} was {old}, and is {new}")),

@@ -53,7 +53,6 @@ pub struct DatabaseSummary {
 /// One of the stores of a group.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[cfg_attr(feature = "schemas", derive(schemars::JsonSchema))]
-#[non_exhaustive]
 pub struct StoreSummary {
     pub name: ServiceName,
     pub engine: EngineKind,
@@ -94,7 +93,6 @@ pub(super) fn groups_apart(ledger: &Ledger) -> Vec<String> {
 /// An operator's order to the agents of a database.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[cfg_attr(feature = "schemas", derive(schemars::JsonSchema))]
-#[non_exhaustive]
 pub struct OrderSummary {
     pub kind: OrderKind,
     /// The plane of the server. Absent for both servers.

@@ -66,7 +66,6 @@ pub struct DatabaseEntry {
 /// A bound on the loss that holds as long as a stopped primary has accepted no further write.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[cfg_attr(feature = "schemas", derive(schemars::JsonSchema))]
-#[non_exhaustive]
 pub struct KeptBound {
     /// The plane of that primary.
     pub plane: PlaneName,

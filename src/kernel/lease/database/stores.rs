@@ -14,7 +14,6 @@ use super::settings::Rejoin;
 /// The settings of a store that moves with a group's first.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[cfg_attr(feature = "schemas", derive(schemars::JsonSchema))]
-#[non_exhaustive]
 pub struct Store {
     pub engine: EngineKind,
     /// Its address on each plane, as the other plane reaches it.
@@ -34,7 +33,6 @@ pub type StoreReports = BTreeMap<ServiceName, StoreReport>;
 /// An agent's report about one store.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Hash, Serialize, Deserialize)]
 #[cfg_attr(feature = "schemas", derive(schemars::JsonSchema))]
-#[non_exhaustive]
 pub struct StoreReport {
     pub state: DatabaseState,
     /// For files, the time that the last complete copy took, in milliseconds.
@@ -48,7 +46,6 @@ pub struct StoreReport {
 /// How far the standby of a further store has followed. The fields are those of `ReplicationReport`.
 #[derive(Clone, Debug, PartialEq, Eq, Hash, Serialize, Deserialize)]
 #[cfg_attr(feature = "schemas", derive(schemars::JsonSchema))]
-#[non_exhaustive]
 pub struct StoreProgress {
     /// The most that a failover loses of this store while the group has a guarantee.
     pub max_loss: MaxLoss,

@@ -82,7 +82,7 @@ fn finishing_upgrade_requires_every_member_upgraded_or_lost() {
 fn is_on_west_with_alarm(trio: &Trio) -> bool {
     let has_alarm =
         |view: &View| view.ledger.alarms_kept().of_kind(AlarmKind::Failover).count() > 0;
-    trio.views().count() == 2 && trio.all_on("west") && trio.views().all(|view| has_alarm(&view))
+    trio.views().count() == 2 && trio.all_on("west") && trio.views().all(|view| has_alarm(view))
 }
 
 /// Returns stopped controllers whose whole state is a log under `ruleset`.

@@ -65,7 +65,7 @@ pub(super) fn read(file: &Path, section: &Section<'_>) -> Option<FilesSettings> 
                 why,
                 "name only the application's own directories, each once",
             ),
-            None => paths.push(CopiedPath::new(name.display().to_string(), directory)),
+            None => paths.push(CopiedPath { name: name.display().to_string(), path: directory }),
         }
     }
     if section.is_empty("paths") || paths.len() > PATHS_MAX {
@@ -74,5 +74,9 @@ pub(super) fn read(file: &Path, section: &Section<'_>) -> Option<FilesSettings> 
     }
     let exclude = section.list("exclude", "a list of rsync's patterns, for example [\"/log/\"]");
     let key = path(file, section, "key", "the path of a file with a secret that both hosts share");
-    Some(FilesSettings::new(paths, exclude.into_iter().map(|it| it.value).collect(), key?))
+    Some(FilesSettings {
+        paths,
+        exclude: exclude.into_iter().map(|it| it.value).collect(),
+        key: key?,
+    })
 }
