@@ -86,9 +86,9 @@ lints() {
         cargo clippy --quiet "${cargo_options[@]}" --workspace --test chaos --test fence --test model --test peers -- -D warnings
 }
 
-# Advisories are left out, because their database is on the internet.
+# Advisories are left out, because their database is on the internet. A crate without a licence file would stop the packages' build.
 check_licences() {
-    cargo fetch --locked && cargo-deny --locked check licenses bans sources
+    cargo fetch --locked && cargo-deny --locked check licenses bans sources && config/package/notices >/dev/null
 }
 
 # Prints the directory for the tests' files: in memory if that has room, because a sync on the compiler's disk can take seconds.
