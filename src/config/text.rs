@@ -49,7 +49,7 @@ pub fn read_text(path: &Path) -> Result<String, ReadError> {
     text_of(&path.display().to_string(), bytes).map_err(ReadError::Invalid)
 }
 
-/// Decodes a file. `file` names it in errors. What is not text is reported with its line.
+/// Decodes a file. `file` names it in errors. Bytes that are not text are reported with their line.
 pub fn text_of(file: &str, bytes: Vec<u8>) -> Result<String, Faults> {
     if bytes.len() as u64 > FILE.max {
         let what = format!("the file is longer than {} MiB", FILE.max >> 20);

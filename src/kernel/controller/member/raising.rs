@@ -36,7 +36,7 @@ fn known(cx: &Context, peers: &Peers, own: u32) -> impl Iterator<Item = (MemberI
     cx.others().map(|id| (id, peers.known_by(id))).chain([(cx.me, own)])
 }
 
-/// What to do with a cluster that is older than a finished 0.4.0.
+/// The advice for a cluster that is older than a finished 0.4.0.
 pub const OLDER_CLUSTER_ADVICE: &str = "upgrade to 0.4.0 and run `biplane upgrade finish` first, or stop all \
     controllers and then start this version on each";
 
@@ -48,7 +48,7 @@ fn is_new(cx: &Context) -> bool {
 /// Returns the ruleset that a leader must put in force before it decides anything, if there is one.
 /// `own` is this controller's newest ruleset.
 ///
-/// This waits for nobody, because a quorum must be able to fail over. A controller that is away
+/// The raise waits for no other controller, because a quorum must be able to fail over. A controller that is away
 /// either supports that ruleset, or leaves consensus when it sees it.
 pub(crate) fn first_raise(cx: &Context, peers: &Peers, own: u32) -> Option<u32> {
     let mut needed = PREVIOUS_RULESET;
@@ -72,7 +72,7 @@ pub(crate) fn outdated_peer(cx: &Context, peer: MemberId) -> String {
     )
 }
 
-/// Announces the raise of an old store from `before`, which nobody has asked for.
+/// Announces the raise of an old store from `before`, because no operator has asked for it.
 pub(crate) fn log_first_raise(cx: &Context, out: &mut Sink, before: u32) {
     let now = cx.ledger.ruleset();
     if before < PREVIOUS_RULESET && now >= PREVIOUS_RULESET && !is_new(cx) {
