@@ -32,6 +32,7 @@ mod drill;
 mod evacuation;
 mod events;
 mod extract;
+mod files;
 mod holder;
 mod intervene;
 mod lifecycle;
@@ -95,6 +96,7 @@ pub use database::{MaintenanceBody, RejoinBody, StandbyBody};
 pub use drill::{DrillBegun, DrillBody};
 pub use evacuation::{EvacuateBody, EvacuationBegun, EvacuationPlan};
 pub use events::EventsBody;
+pub use files::{FilesAnswers, FilesBody, HandOverBody};
 pub use holder::{
     LeasesBody, ProcessesBody, RegisterBody, RenewBody, ReturnBody, StoresReportBody,
 };

@@ -191,6 +191,11 @@ pub trait Engine: fmt::Debug + Send + Sync {
     /// Returns the directories on this host in which the server writes its data.
     fn directories(&self) -> Vec<PathBuf>;
 
+    /// Returns why the server's storage takes no writes, if the engine knows that without a test in `directories`.
+    fn unwritable(&self) -> Option<String> {
+        None
+    }
+
     /// Returns the concern of a primary whose archive fails at this moment.
     async fn archive_failure(&self) -> Option<Concern> {
         None

@@ -33,6 +33,12 @@ pub(crate) async fn output(command: &mut Command) -> Result<String, EngineError>
     result_of(command, output)
 }
 
+/// Like `output`, for a thread that may block.
+pub(crate) fn output_blocking(command: &mut Command) -> Result<String, EngineError> {
+    let output = command.as_std_mut().output();
+    result_of(command, output)
+}
+
 /// The process group of a running program. Dropping it kills the group.
 struct Group(Option<Pid>);
 

@@ -25,7 +25,7 @@ named! {
         Patroni = "patroni",
         /// The user's own hooks.
         Hooks = "hooks",
-        /// Directories that rsync copies.
+        /// Directories in a Btrfs volume, whose snapshots are copied.
         Files = "files",
     }
 }

@@ -13,6 +13,7 @@ mod database;
 mod decimal;
 pub mod enums;
 mod epoch;
+mod files;
 mod from_text;
 mod ids;
 mod json;
@@ -60,6 +61,7 @@ pub use database::{
 };
 pub use decimal::Decimal;
 pub use epoch::Epoch;
+pub use files::{AnswerState, FileSet, FilesAction, FilesAnswer, FilesRequest, SetKind};
 pub use ids::{
     AlarmId, AskId, DrillId, EvacuationId, EventId, IdError, OutageId, QuestionId, ShiftId,
     SwitchoverId,

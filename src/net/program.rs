@@ -125,3 +125,13 @@ async fn drain(mut pipe: impl AsyncRead + Unpin, kept: Arc<Mutex<Vec<u8>>>, byte
         kept.drain(..excess);
     }
 }
+
+/// Exists from the start of a hand-over until the host has shut down.
+pub const HANDING_OVER: &str = "/run/biplane-handing-over";
+
+/// Returns the further option that `systemctl` needs for a verb. During a hand-over, systemd would let a stop wait for
+/// the end of that hand-over.
+pub fn stop_options(verb: &str) -> Option<&'static str> {
+    (verb == "stop" && std::path::Path::new(HANDING_OVER).exists())
+        .then_some("--job-mode=ignore-dependencies")
+}

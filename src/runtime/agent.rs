@@ -7,14 +7,15 @@
 mod access;
 mod database;
 mod disk;
+mod files;
 mod group;
 mod guard;
+mod hand_over;
 mod hooks;
 mod isolation;
 mod listen;
 mod reload;
 mod responder;
-mod set_aside;
 mod unheld;
 mod units;
 mod watchdog;
@@ -37,15 +38,17 @@ use crate::config::AgentSettings;
 use database::{Extent, LeaseRecords, PeerAsker};
 pub use database::{PreflightError, preflight};
 use disk::DiskWatch;
+pub use files::FileStore;
+use files::Pauser;
 use group::{Groups, PlannedStop};
 use guard::GuardKeeper;
 pub use guard::{GuardCommand, run_guard};
+pub use hand_over::hand_over;
 use hooks::{HookOrder, HookRunner};
 use listen::listen;
 use reload::Addition;
 pub use reload::AgentSource;
 use responder::{AgentResponder, Held};
-pub use set_aside::{FileStore, Restored};
 use tokio::sync::{mpsc, watch};
 use tokio_util::sync::CancellationToken;
 use tokio_util::task::TaskTracker;
@@ -55,7 +58,7 @@ use watchdog::AgentWatchdog;
 use crate::clock::Clock;
 use crate::controller_addresses;
 use crate::holder_client::{HolderClient, LastRequestError, OccupiedGroups};
-use crate::limits::{AGENT_ANSWER, AGENT_INPUTS, AGENT_POLL_EVERY, LEASE_ANSWER};
+use crate::limits::{AGENT_ANSWER, AGENT_INPUTS, AGENT_POLL_EVERY, LAST_COPY, LEASE_ANSWER};
 use crate::packet_filter as kernel_gate;
 use crate::previous_runs::PreviousRuns;
 use crate::service;
@@ -114,6 +117,16 @@ pub fn run(
         let guard = (source.guard)(&source.path, &source.text);
         let running = RunningAgent::start(settings.clone(), guard, metrics).await?;
         let (sender, additions) = mpsc::channel(1);
+        let (mut file, path) = (running.file.subscribe(), source.path.clone());
+        running.spawn(async move {
+            loop {
+                let settings = Arc::clone(&file.borrow_and_update());
+                hand_over::install(settings, path.clone()).await;
+                if file.changed().await.is_err() {
+                    return;
+                }
+            }
+        });
         running.spawn(reload::watch(source, settings, sender));
         running.until(stop, additions).await;
         Ok(())
@@ -326,7 +339,10 @@ impl RunningAgent {
             self.spawn(Arc::clone(database).keep_reviewing());
             self.spawn(Arc::clone(database).keep_tending());
             self.spawn(Arc::clone(database).keep_testing_storage());
-            self.spawn(Arc::clone(database).copy_files());
+            let (machine, inputs) = (Arc::clone(&self.machine), self.input_sender.clone());
+            let pauser =
+                Pauser::new(name.clone(), &database.files, machine, inputs, self.end.clone());
+            self.spawn(Arc::clone(database).copy_files(Arc::new(pauser)));
             self.peers.insert(
                 name.clone(),
                 Arc::new(PeerAsker::new(Arc::clone(database), key, self.gate.clone())),
@@ -388,7 +404,7 @@ impl RunningAgent {
                 () = stop.cancelled(), if !leaves => {
                     leaves = true;
                     service::stopping();
-                    self.farewell()
+                    self.farewell().await
                 }
                 Some(input) = self.inputs.recv() => input,
                 Some(addition) = additions.recv(), if !leaves => {
@@ -427,6 +443,14 @@ impl RunningAgent {
                 Clock.now(),
             );
         }
+        let last_copies = futures_util::future::join_all(
+            self.held.databases.values().map(|it| it.await_last_copies()),
+        );
+        if tokio::time::timeout(LAST_COPY, last_copies).await.is_err() {
+            tracing::warn!(
+                "the last copy of the files has not ended within {LAST_COPY:?}, and is given up"
+            );
+        }
         self.end.cancel();
         self.tasks.close();
         self.tasks.wait().await;
@@ -447,8 +471,12 @@ impl RunningAgent {
     }
 
     /// Returns the input that ends this process. A primary may keep running only under a guard.
-    fn farewell(&self) -> AgentInput {
+    async fn farewell(&self) -> AgentInput {
+        // No next process comes, so the files need their last copy from this one.
+        let is_last =
+            !FileStore::all(&self.settings).is_empty() && hand_over::is_shutting_down().await;
         let hands_over = !self.held.databases.is_empty()
+            && !is_last
             && GuardKeeper::dies_with_agent().is_none()
             && LeaseRecords::are_current(&self.held.databases)
             && guard::runs(&self.settings.data_dir);

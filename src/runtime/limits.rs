@@ -325,3 +325,6 @@ pub const SECONDARY_STALE: Duration = Duration::from_secs(10);
 /// Time for which a gateway keeps its leases after a takeover, so that HTTP clients can finish a
 /// request and reconnect. New clients of exclusive groups wait meanwhile.
 pub(crate) const TAKEOVER_REQUESTS: Duration = Duration::from_millis(300);
+
+/// Time for which an agent that has stopped an application sends the last copy of its files, before it exits.
+pub(crate) const LAST_COPY: Duration = Duration::from_secs(40);

@@ -243,6 +243,8 @@ part partial $ALL alone 'build tools' tests/campaign production partial quarter-
 part gitea $ALL alone 'build tools' tests/campaign production gitea quick --moves 2 --binary "$biplane"
 part chaos $ALL timed 'build-campaigns tools' tests/campaign chaos 2 40
 part fence $ALL timed 'build-campaigns tools' tests/campaign fence 4
+part files $ALL timed 'build tools' tests/campaign files scenarios --binary "$biplane"
+part files-rounds $ALL timed 'build tools' tests/campaign files rounds 4 --binary "$biplane"
 part postgresql $ALL timed 'build tools' tests/campaign databases quick --engine postgresql --seed 1 --binary "$biplane"
 part mysql $ALL timed 'build tools' tests/campaign databases quick --engine mysql --seed 1 --binary "$biplane"
 # Four members with their agents need both cores.
@@ -271,6 +273,7 @@ part all-databases $CAMPAIGNS timed 'build tools' tests/campaign databases scena
 for version in postgresql-18 mysql-8.4; do
     part "random-$version" $CAMPAIGNS timed 'build tools' random_rounds_of $version
 done
+part long-files $CAMPAIGNS timed 'build tools' tests/campaign files rounds 40 --seed 2 --binary "$biplane"
 part long-chaos $CAMPAIGNS timed 'build-campaigns tools' tests/campaign chaos 10 60 --seed 3
 part long-fence $CAMPAIGNS timed 'build-campaigns tools' tests/campaign fence 12 4
 part fence-times $CAMPAIGNS timed 'build-campaigns tools' tests/campaign fence-times 1

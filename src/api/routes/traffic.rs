@@ -21,6 +21,7 @@ use crate::comparison;
 use crate::database::{self, MaintenanceBody, RejoinBody, StandbyBody};
 use crate::drill::{self, DrillBegun, DrillBody};
 use crate::evacuation::{self, EvacuateBody, EvacuationBegun, EvacuationPlan};
+use crate::files::{self, FilesAnswers, FilesBody, HandOverBody};
 use crate::holder::{
     self, LeasesBody, ProcessesBody, RegisterBody, RenewBody, ReturnBody, StoresReportBody,
 };
@@ -88,6 +89,19 @@ pub(super) fn groups() -> Vec<Route> {
             .about("Order the standby of the group's database to replace its data by a fresh copy")
             .takes::<StandbyBody>()
             .done()
+            .problems(COMMAND),
+        post("/v1/groups/{name}/files", OPERATE, files::ask)
+            .about("Ask the agents of a store of files to list, restore, roll back or discard a set, or to move the files into or out of their volume")
+            .takes::<FilesBody>()
+            .done()
+            .problems(COMMAND),
+        get("/v1/groups/{name}/files", OPERATE, files::answers)
+            .about("The agents' answers to the last question about the group's files")
+            .gives::<FilesAnswers>(200, "The question and its answers."),
+        post("/v1/groups/{name}/hand-over", REPORT, files::hand_over)
+            .about("An agent whose host shuts down asks for a planned move of a group with files, in place of the failover")
+            .takes::<HandOverBody>()
+            .gives::<AcceptedBody>(202, "The switchover has started; Location says where to follow it.")
             .problems(COMMAND),
         post("/v1/groups/{name}/freeze", OPERATE, command::freeze_group)
             .about("Suspend automatic switchovers of a group, or resume them")

@@ -25,6 +25,9 @@ pub struct AgentArgs {
     /// Run the guard of the agent that starts this process
     #[arg(long, hide = true)]
     guard: bool,
+    /// Hand the groups with files to the other plane, if this host shuts down
+    #[arg(long, hide = true, conflicts_with = "guard")]
+    hand_over: bool,
     /// Another command on agents.
     #[command(subcommand)]
     command: Option<HolderCommand>,
@@ -33,10 +36,20 @@ pub struct AgentArgs {
 pub(crate) fn run(args: AgentArgs, context: &Context) -> Result<Exit, Failure> {
     match (args.file, args.command) {
         (Some(file), None) if args.guard => guard::run(&file),
+        (Some(file), None) if args.hand_over => hand_over(&file),
         (Some(file), None) => serve(&file),
         (None, Some(command)) => holder::run(command, context),
         _ => Err(super::file_or_command("agent")),
     }
+}
+
+fn hand_over(file: &Path) -> Result<Exit, Failure> {
+    let settings = parse_agent(file, &super::read_file(file)?)?;
+    start_log(&settings.log)?;
+    on_runtime(async {
+        agent::hand_over(&settings).await.map_err(|error| Failure::failed(error.to_string(), ""))
+    })?;
+    Ok(Exit::Done)
 }
 
 fn serve(file: &Path) -> Result<Exit, Failure> {

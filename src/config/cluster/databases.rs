@@ -25,7 +25,7 @@ const TIME_TO_NOTICE: Duration = Duration::from_secs(2);
 const PATRONI_STOP: Duration = Duration::from_secs(3);
 const PATRONI_MAX_LOSS: Duration = Duration::from_secs(30);
 
-/// A copy of files takes as long as a walk of their tree, so their defaults differ too.
+/// One large upload delays every later copy of files, so their defaults differ too.
 const FILES_MAX_LOSS: Duration = Duration::from_secs(60);
 const FILES_WITHIN: Duration = Duration::from_secs(45);
 const FILES_PORT: u16 = 7471;

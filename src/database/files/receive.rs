@@ -1,23 +1,37 @@
-//! The side that listens: a standby takes copies, and a source takes back files that were set aside.
+//! The side that listens: a standby takes copies, and a source takes sets that come back.
 
 use std::io;
 use std::net::{Ipv4Addr, Ipv6Addr, SocketAddr};
-use std::sync::Arc;
+use std::process::Stdio;
+use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
-use biplane_model::Address;
+use biplane_model::{Address, Concern, ConcernKind};
+use tokio::io::AsyncWriteExt as _;
 use tokio::net::{TcpListener, TcpStream};
+use tokio::process::Child;
 use tokio::sync::watch;
 use tokio::task::JoinSet;
 use tokio::time::{Instant, sleep, timeout};
 
-use super::record::Point;
-use super::rsync::{Mode, Receiver};
-use super::tree::{Nanos, Shared, Tree};
-use super::wire::{self, CONNECT, Hello, Key, Purpose, Reply, Stream};
-use super::{Files, SETS_MAX, Writes, blocking};
-use crate::engine::EngineError;
+use super::pool::{self, BeforeBurst, CopyId};
+use super::send::{PROGRESS_AFTER, progress_of};
+use super::state::{Attachment, Status, Topic};
+use super::tree::About as _;
+use super::volume::Volume;
+use super::wire::{
+    self, CONNECT, Ending, Frame, Key, Merged, Purpose, Reply, Request, Stream, Transfer, Welcome,
+};
+use super::{Files, locked, past};
 
+/// Maximum number of diverged sets. A further history is refused.
+const SETS_MAX: usize = 1_000;
+/// A copy that deletes or changes this many files keeps the one before it.
+const BURST_FILES: u64 = 10;
+/// The number of such copies that are kept. The largest of a day stay.
+const BURSTS: usize = 6;
+/// The pieces that a sender may have on their way when it is refused.
+const DRAIN: Duration = Duration::from_secs(5);
 /// Maximum number of open connections. Further ones are closed at once.
 const CONNECTIONS: usize = 256;
 const LISTEN_RETRY: Duration = Duration::from_secs(1);
@@ -38,25 +52,104 @@ async fn listen(own: &Address) -> io::Result<TcpListener> {
     .await
 }
 
+/// The one transfer to this host.
+#[derive(Debug, Default)]
+pub(super) struct Slot {
+    /// Locked while a connection feeds it.
+    incoming: tokio::sync::Mutex<Option<Incoming>>,
+    /// Makes that connection let go.
+    interruptions: watch::Sender<()>,
+    /// What a new connection is told of it.
+    partial: Mutex<Option<Partial>>,
+    /// The time of the last copy that touched many files.
+    burst_at: Mutex<Option<Instant>>,
+}
+
+#[derive(Clone, Debug)]
+struct Partial {
+    transfer: Transfer,
+    arrived: u64,
+}
+
+/// A run of `btrfs receive`. It outlives its connection.
+#[derive(Debug)]
+struct Incoming {
+    transfer: Transfer,
+    volume: Arc<Volume>,
+    child: Child,
+    arrived: u64,
+    began: Instant,
+}
+
+impl Slot {
+    /// Ends the transfer, which leaves only a writable snapshot for the next to delete.
+    pub(super) async fn abandon(&self) {
+        self.interruptions.send_replace(());
+        self.clear(&mut *self.incoming.lock().await).await;
+    }
+
+    async fn clear(&self, slot: &mut Option<Incoming>) {
+        if let Some(mut incoming) = slot.take() {
+            // This fails only if it has ended.
+            let _ = incoming.child.kill().await;
+        }
+        *locked(&self.partial) = None;
+    }
+}
+
+impl Status {
+    fn refusal_of(&self, purpose: &Purpose) -> Option<String> {
+        if let Attachment::Failed(why) = &self.attachment {
+            return Some(format!("on the other host, {why}"));
+        }
+        let why = match purpose {
+            Purpose::Copy if !self.is_following || !self.is_attached || self.is_active() => {
+                "the other plane's agent is not the standby now"
+            }
+            Purpose::Copy if self.is_forked => {
+                "the other host has files of its own, and waits for `biplane database rejoin`"
+            }
+            Purpose::Restore { .. } | Purpose::RollBack if !self.is_serving() => {
+                "the other host does not run the application now: try again when `biplane status` shows no switchover"
+            }
+            Purpose::Copy | Purpose::Restore { .. } | Purpose::RollBack => return None,
+        };
+        Some(why.to_owned())
+    }
+}
+
+impl Incoming {
+    /// Returns why `btrfs receive` has failed, once it has ended.
+    async fn outcome(mut self) -> io::Result<()> {
+        drop(self.child.stdin.take());
+        let output = self.child.wait_with_output().await?;
+        if output.status.success() {
+            return Ok(());
+        }
+        let said = String::from_utf8_lossy(&output.stderr);
+        let said = said.lines().find(|it| it.starts_with("ERROR")).unwrap_or_default();
+        if said.contains("No space left") {
+            return Err(io::ErrorKind::StorageFull.into());
+        }
+        if said.contains("not permitted") {
+            return Err(io::Error::new(io::ErrorKind::PermissionDenied, said));
+        }
+        Err(io::Error::other(format!("btrfs receive failed ({}): {said}", output.status)))
+    }
+}
+
 impl Files {
     /// Runs until the future is dropped.
     pub(super) async fn keep_listening(self: &Arc<Self>) {
-        let (mut changes, mut connections) = (self.entry.subscribe(), JoinSet::new());
+        let mut connections = JoinSet::new();
         loop {
-            let Ok(Some(own)) = changes
-                .wait_for(Option::is_some)
-                .await
-                .map(|it| it.as_ref().map(|it| it.own.clone()))
-            else {
-                return;
-            };
+            let own = self.until(|it| Some(it.entry.as_ref()?.own.clone())).await;
             let listener = listen(&own).await;
-            self.live(|it| {
-                it.cannot_listen = listener
-                    .as_ref()
-                    .err()
-                    .map(|error| format!("the agent cannot listen at {own}: {error}"))
+            let concern = listener.as_ref().err().map(|error| {
+                let text = format!("the agent cannot listen at {own}: {error}");
+                Concern::new(ConcernKind::Error, text, "free that port, or change `endpoints`")
             });
+            self.status().concerns.insert(Topic::Listener, Vec::from_iter(concern));
             let Ok(listener) = listener else {
                 sleep(LISTEN_RETRY).await;
                 continue;
@@ -64,7 +157,7 @@ impl Files {
             loop {
                 let accepted = tokio::select! {
                     accepted = listener.accept() => accepted,
-                    () = async { drop(changes.wait_for(|it| it.as_ref().is_none_or(|it| it.own != own)).await) } => break,
+                    () = self.until(|it| it.entry.as_ref().is_none_or(|it| it.own != own).then_some(())) => break,
                 };
                 while connections.try_join_next().is_some() {}
                 match accepted {
@@ -86,199 +179,290 @@ impl Files {
             }
             let mut stream =
                 Key::read(&self.settings.key).map_err(io::Error::other)?.accept(stream).await?;
-            io::Result::Ok((wire::receive::<Hello>(&mut stream).await?, stream))
+            io::Result::Ok((wire::receive::<Request>(&mut stream).await, stream))
         };
-        let (Hello { paths, path, purpose, features }, mut stream) =
-            timeout(CONNECT, greeting).await??;
-        let place = self
-            .trees
-            .iter()
-            .position(|it| it.name == path)
-            .filter(|_| paths == self.settings.names());
-        let reply = match (place, purpose, features) {
-            (None, ..) => Err(format!(
+        let (hello, mut stream) = timeout(CONNECT, greeting).await??;
+        let welcome = match hello {
+            Ok(Request::Hello { paths }) if paths == self.settings.names() => Ok(self.welcome()),
+            Ok(Request::Hello { .. }) => Err(format!(
                 "the other host has the `paths` {}: write the same in both files",
                 self.settings.names().join(", ")
             )),
-            (Some(place), Purpose::Copy { point, parent, is_empty }, Some(features)) => {
-                let incoming = Incoming { place, point, parent, is_empty, features };
-                self.receive_copy(&mut stream, incoming).await?
+            Ok(_) | Err(_) => {
+                Err("the other host's agent has another version: upgrade both".to_owned())
             }
-            (Some(place), Purpose::Restore, Some(features)) => {
-                self.receive_restored(&mut stream, place, &features).await?
-            }
-            (Some(_), ..) => Ok(()),
         };
-        wire::send(&mut stream, &reply).await
+        wire::send(&mut stream, &welcome).await?;
+        while welcome.is_ok() {
+            match wire::receive(&mut stream).await? {
+                Request::Ping => {
+                    let newest =
+                        self.hear().map(|()| self.volume().and_then(|it| it.pool.newest()));
+                    wire::send(&mut stream, &newest).await?;
+                }
+                Request::Begin { transfer, offset } => {
+                    let reply = self.receive(&mut stream, transfer, offset).await?;
+                    wire::send(&mut stream, &reply).await?;
+                    if reply.is_err() {
+                        // To close with unread pieces would reset the connection before the reply is read.
+                        return timeout(
+                            DRAIN,
+                            tokio::io::copy(&mut stream, &mut tokio::io::sink()),
+                        )
+                        .await?
+                        .map(drop);
+                    }
+                }
+                Request::Hello { .. } | Request::End(_) => break,
+            }
+        }
+        Ok(())
     }
 
-    async fn receive_restored(
+    fn welcome(&self) -> Welcome {
+        let volume = self.volume();
+        let refusal = self.status().refusal_of(&Purpose::Copy);
+        Welcome {
+            refusal,
+            copies: volume.iter().flat_map(|it| it.pool.copies()).collect(),
+            newest: volume.and_then(|it| it.pool.newest()),
+            partial: locked(&self.incoming.partial)
+                .as_ref()
+                .map(|it| (it.transfer.copy, it.arrived)),
+        }
+    }
+
+    /// Notes that a source sends to this standby.
+    fn hear(&self) -> Reply<()> {
+        let mut status = self.status();
+        status.refusal_of(&Purpose::Copy).map_or(Ok(()), Err)?;
+        status.heard_at = Some(Instant::now());
+        Ok(())
+    }
+
+    async fn receive(
         &self,
         stream: &mut Stream,
-        place: usize,
-        features: &str,
-    ) -> io::Result<Reply> {
-        let mut interruptions = self.slots[place].interruptions.subscribe();
-        let _slot = self.slots[place].shared.lock().await;
-        if self.live(|it| it.writes) != Writes::Open
-            || self.record().is_none_or(|it| it.source.is_none())
+        transfer: Transfer,
+        offset: u64,
+    ) -> io::Result<Reply<Merged>> {
+        // The sender has one transfer at a time, so it has given up a connection that still holds the slot.
+        self.incoming.interruptions.send_replace(());
+        let mut interruptions = self.incoming.interruptions.subscribe();
+        let mut slot = self.incoming.incoming.lock().await;
+        let (is_copy, parent) = (transfer.purpose == Purpose::Copy, transfer.parent);
+        if let Some(why) = self.status().refusal_of(&transfer.purpose) {
+            return Ok(Err(why));
+        }
+        let result = async {
+            if offset == 0 {
+                self.incoming.clear(&mut slot).await;
+                *slot = Some(self.begin(transfer.clone()).await?);
+            }
+            let incoming =
+                slot.as_mut().filter(|it| it.transfer == transfer && offset <= it.arrived);
+            let incoming =
+                incoming.ok_or_else(|| io::Error::other("the copy's beginning is gone"))?;
+            let fed = tokio::select! {
+                fed = self.feed(stream, incoming, offset) => fed,
+                _ = interruptions.changed() => Err(io::ErrorKind::Interrupted.into()),
+            };
+            let ending = match fed {
+                Ok(ending) => ending,
+                Err(error) => return Ok(Err(error)),
+            };
+            let incoming = slot.take().ok_or(io::ErrorKind::Interrupted)?;
+            let volume = Arc::clone(&incoming.volume);
+            incoming.outcome().await?;
+            let ending = ending.ok_or_else(|| io::Error::other("btrfs receive has ended early"))?;
+            io::Result::Ok(Ok(self.complete(volume, transfer, ending).await?))
+        };
+        let result = match result.await {
+            Ok(Err(broken)) => return Err(broken),
+            Ok(Ok(merged)) => Ok(merged),
+            Err(error) => Err(error),
+        };
+        self.incoming.clear(&mut slot).await;
+        if let Some(volume) = self.volume().filter(|_| result.is_err()) {
+            let cause = result.as_ref().err().map(io::Error::kind);
+            let cleared = self.blocking(move |files| files.clear_up_after(&volume, parent, cause));
+            if let Err(error) = cleared.await {
+                tracing::warn!("cannot clear up after a copy that has failed: {error}");
+            }
+        }
+        let result = result.map_err(|error| self.describe(&error));
+        if is_copy {
+            self.status().receiving =
+                result.as_ref().err().map(|why| format!("the last copy failed: {why}"));
+        }
+        Ok(result.map_err(|why| format!("on the other host, {why}")))
+    }
+
+    fn describe(&self, error: &io::Error) -> String {
+        if error.kind() != io::ErrorKind::StorageFull
+            || self.volume().is_none_or(|it| it.pool.newest().is_none())
         {
-            return Ok(Err("that host does not run the application now: try again when `biplane status` shows no switchover".to_owned()));
+            return error.to_string();
         }
-        let tree = self.trees[place].clone();
-        let received =
-            receive(stream, &tree, Mode::AddMissing, features, &mut interruptions).await?;
-        // The sender has deleted its own copies.
-        blocking(move || tree.sync()).await?;
-        Ok(received)
+        format!(
+            "the disk is too full for the next copy beside the last: make room, or discard a set that `{}` names",
+            self.settings.command("list")
+        )
     }
 
-    async fn receive_copy(
-        self: &Arc<Self>,
-        stream: &mut Stream,
-        incoming: Incoming,
-    ) -> io::Result<Reply> {
-        let (tree, slot) = (self.trees[incoming.place].clone(), &self.slots[incoming.place]);
-        // The sender makes one copy at a time, so it has given up any that still runs here.
-        slot.interruptions.send_replace(());
-        let mut interruptions = slot.interruptions.subscribe();
-        let mut known = slot.shared.lock().await;
-        // `known` stays empty if this fails or is interrupted, so the next copy surveys the
-        // directory.
-        let mut shared = match self.admit(&incoming, known.take()).await {
-            Ok(shared) => shared,
-            Err(error) => return Ok(Err(error.0)),
+    async fn begin(&self, transfer: Transfer) -> io::Result<Incoming> {
+        let own = transfer.clone();
+        let volume = self.blocking(move |files| files.admit(&own)).await?;
+        let directory = match transfer.purpose {
+            Purpose::Copy => volume.pool.root.join("copies"),
+            Purpose::Restore { .. } | Purpose::RollBack => volume.pool.root.join("work"),
         };
-        let is_partly_known = shared.has_own;
-        self.live(|it| it.last_copy = Some(Instant::now()));
-        let received =
-            receive(stream, &tree, Mode::Mirror, &incoming.features, &mut interruptions).await;
-        let is_complete = matches!(received, Ok(Ok(())));
-        // Also after a broken transfer: rsync may have displaced files that only this host had.
-        let settle = blocking(move || {
-            let settled = tree.settle(&mut shared)?;
-            if is_complete && (settled.has_changed || is_partly_known) {
-                tree.sync()?;
-            }
-            Ok((settled, shared, tree.is_empty()?))
-        });
-        let name = self.trees[incoming.place].name.clone();
-        let (settled, shared, is_empty) = match settle.await {
-            Ok(settled) => settled,
-            Err(error) => return Ok(Err(format!("on the standby, {name}: {error}"))),
-        };
-        if settled.set_aside > 0 {
-            tracing::warn!(
-                path = name,
-                "{} file(s) that only this host had are set aside: `biplane files list /etc/biplane/agent.toml` shows them",
-                settled.set_aside
-            );
-        }
-        // An empty source may have lost its files rather than deleted them.
-        let is_in_doubt = incoming.is_empty && !is_empty;
-        self.live(|it| {
-            if is_in_doubt { it.emptied.insert(name.clone()) } else { it.emptied.remove(&name) }
-        });
-        // After a complete copy, the next survey also knows the files that were equal from the start.
-        *known = Some(shared).filter(|_| !(is_in_doubt || (is_complete && is_partly_known)));
-        let Incoming { point, .. } = incoming;
-        let recorded = self.change_record(move |files, record| {
-            let is_rejoining = record.complete(&files.settings.names()).is_none();
-            if let Some(path) = record
-                .paths
-                .get_mut(&name)
-                .filter(|_| is_complete && record.history == point.history)
-            {
-                (path.copy, path.shared_until) =
-                    (Some(point.copy), if is_in_doubt { Nanos::default() } else { Nanos::now() });
-            }
-            if is_rejoining {
-                files.count_fork(record, settled.set_aside);
-            }
-            Ok(())
-        });
-        let recorded = recorded.await.map_err(|error| error.0);
-        Ok(received?.and(recorded))
+        let mut command = crate::tool::command("btrfs");
+        // It trusts its stream, so it sees nothing but that directory.
+        command.args(["--quiet", "receive", "-e", "--chroot"]).arg(directory);
+        let child =
+            command.stdin(Stdio::piped()).stdout(Stdio::null()).stderr(Stdio::piped()).spawn();
+        let child = child.about("cannot run btrfs; install btrfs-progs")?;
+        *locked(&self.incoming.partial) = Some(Partial { transfer: transfer.clone(), arrived: 0 });
+        Ok(Incoming { transfer, volume, child, arrived: 0, began: Instant::now() })
     }
 
-    /// Checks that this host may take a copy, and prepares its directory. Returns what the copy may displace.
-    async fn admit(
-        self: &Arc<Self>,
-        incoming: &Incoming,
-        mut known: Option<Shared>,
-    ) -> Result<Shared, EngineError> {
-        let refuse = |why: &str| Err(EngineError(why.to_owned()));
-        let (tree, record) =
-            (self.trees[incoming.place].clone(), self.record().unwrap_or_default());
-        let is_fresh = record.history.is_empty();
-        let is_standby = self.live(|it| it.is_following && (is_fresh || it.writes != Writes::Open));
-        if !is_standby || self.entry.borrow().as_ref().is_none_or(|it| it.is_active) {
-            return refuse("the other plane's agent is not the standby now");
+    /// Checks that this host may take a transfer, and makes room for it.
+    fn admit(&self, transfer: &Transfer) -> io::Result<Arc<Volume>> {
+        if let Some((volume, parent)) = self.volume().zip(transfer.parent)
+            && volume.pool.has_flags(&parent)
+        {
+            volume.pool.clear_flags(&parent)?;
         }
-        let is_new_history = record.history != incoming.point.history;
-        if is_new_history && self.waits_for_permission(&record).await? {
-            return refuse(
-                "the other host has files of its own, and waits for `biplane database rejoin`",
-            );
+        if transfer.purpose != Purpose::Copy {
+            let volume = self.source_volume()?;
+            pool::destroy(&volume.pool.work(&transfer.copy.name()))?;
+            return Ok(volume);
         }
-        let (Incoming { point, parent, .. }, own) = (incoming.clone(), tree.clone());
-        let shared_until = self.change_record(move |files, record| {
-            if record.history != point.history {
-                record.follow(&point.history, parent.as_ref());
-                files.live(|it| it.set_aside_in_rejoin = 0);
+        let volume = match self.volume() {
+            Some(volume) => volume,
+            None => {
+                for path in &self.settings.paths {
+                    std::fs::create_dir_all(&path.path).about(&path.name)?;
+                }
+                self.create_volume(transfer.bytes, &|_| self.check_running())?
             }
-            std::fs::create_dir_all(&own.root)
-                .map_err(|error| EngineError(format!("cannot create {}: {error}", own.name)))?;
-            files
-                .check_marker(&own, record)
-                .map_err(|why| EngineError(format!("on the standby, {why}")))?;
-            Ok(record.paths.get(&own.name).map(|it| (it.copy, it.shared_until)).unwrap_or_default())
-        });
-        let (last_copy, shared_until) = shared_until.await?;
-        known.take_if(|_| last_copy.is_none());
-        let name = tree.name.clone();
-        let prepared = blocking(move || {
-            if tree.set_aside()?.len() >= SETS_MAX {
+        };
+        let pool = &volume.pool;
+        if pool.read(|it| it.history != Some(transfer.copy.history)) {
+            if pool.read(|it| it.diverged.len() >= SETS_MAX) {
                 return Err(io::Error::other(format!(
-                    "files were set aside {SETS_MAX} times: restore or discard them with `biplane files`"
+                    "files were set aside {SETS_MAX} times: discard some with `biplane files`"
                 )));
             }
-            let shared = known.map_or_else(|| tree.survey(shared_until), Ok)?;
-            tree.prepare(&shared)?;
-            Ok(shared)
-        });
-        prepared.await.map_err(|error| EngineError(format!("on the standby, {name}: {error}")))
+            let must_ask = {
+                let status = self.status();
+                status.source().is_some() && !status.may_rejoin()
+            };
+            if must_ask && self.has_own_files(&volume, transfer.parent)? {
+                self.change(|it| it.is_forked = true);
+                return Err(io::Error::other(
+                    "there are files that the active plane lacks: it waits for `biplane database rejoin`",
+                ));
+            }
+        }
+        pool.drop_partial_copies()?;
+        if transfer.parent.is_none() {
+            volume.backing.room()?.check(transfer.bytes)?;
+            volume.fit(transfer.bytes)?;
+        }
+        Ok(volume)
     }
-}
 
-/// A copy that the source has begun.
-#[derive(Clone, Debug)]
-struct Incoming {
-    /// The position of its directory in the settings.
-    place: usize,
-    point: Point,
-    parent: Option<Point>,
-    is_empty: bool,
-    features: String,
-}
+    /// Passes the pieces on, until the sender's `End`. It returns none if `btrfs receive` has ended before.
+    async fn feed(
+        &self,
+        stream: &mut Stream,
+        incoming: &mut Incoming,
+        mut at: u64,
+    ) -> io::Result<Option<Ending>> {
+        loop {
+            let piece = match wire::receive_frame(stream).await? {
+                Frame::Piece(piece) => piece,
+                Frame::Request(Request::End(ending)) => return Ok(Some(*ending)),
+                Frame::Request(_) => return Err(io::ErrorKind::InvalidData.into()),
+            };
+            // The last connection may have delivered more since this one was welcomed.
+            let known = usize::try_from(incoming.arrived.saturating_sub(at)).unwrap_or(usize::MAX);
+            let mut rest = piece.get(known..).unwrap_or_default();
+            at += piece.len() as u64;
+            while !rest.is_empty() {
+                let Some(input) = &mut incoming.child.stdin else { return Ok(None) };
+                let Ok(written @ 1..) = input.write(rest).await else { return Ok(None) };
+                (rest, incoming.arrived) = (&rest[written..], incoming.arrived + written as u64);
+            }
+            locked(&self.incoming.partial).iter_mut().for_each(|it| it.arrived = incoming.arrived);
+            if incoming.transfer.purpose == Purpose::Copy
+                && self.hear().is_ok()
+                && incoming.began.elapsed() > PROGRESS_AFTER
+            {
+                self.status().receiving =
+                    Some(progress_of("received", incoming.arrived, incoming.transfer.bytes));
+            }
+        }
+    }
 
-/// Runs the receiving rsync. The transfer is complete only if both ends say so.
-async fn receive(
-    stream: &mut Stream,
-    tree: &Tree,
-    mode: Mode,
-    features: &str,
-    interruptions: &mut watch::Receiver<()>,
-) -> io::Result<Reply> {
-    let receiver = match Receiver::start(tree, mode, features) {
-        Ok(receiver) => receiver,
-        Err(why) => return Ok(Err(format!("on the other host: {why}"))),
-    };
-    wire::send(stream, &Reply::Ok(())).await?;
-    let received = receiver.run(stream, async { drop(interruptions.changed().await) }).await?;
-    let sent: Reply = tokio::select! {
-        sent = wire::receive(stream) => sent?,
-        _ = interruptions.changed() => return Err(io::ErrorKind::Interrupted.into()),
-    };
-    Ok(received.and(sent))
+    async fn complete(
+        &self,
+        volume: Arc<Volume>,
+        transfer: Transfer,
+        ending: Ending,
+    ) -> io::Result<Merged> {
+        if transfer.purpose == Purpose::Copy {
+            self.blocking(move |files| files.count_copy(&volume, &transfer, ending)).await?;
+            return Ok(Merged::default());
+        }
+        let set = volume.pool.work(&transfer.copy.name());
+        let merged = self.apply_set(set.clone(), transfer.purpose).await;
+        self.blocking(move |_| pool::destroy(&set)).await?;
+        merged
+    }
+
+    /// A copy counts once it is on the disk.
+    fn count_copy(
+        &self,
+        volume: &Volume,
+        transfer: &Transfer,
+        Ending { notes, touched }: Ending,
+    ) -> io::Result<()> {
+        let pool = &volume.pool;
+        pool.sync()?;
+        let _changing = locked(&self.changing);
+        self.hear().map_err(io::Error::other)?;
+        if pool.read(|it| it.history != Some(transfer.copy.history)) {
+            return self.join_history(volume, transfer, notes);
+        }
+        let burst = transfer.parent.filter(|_| self.begins_burst(touched));
+        pool.change(|record| {
+            notes.into_iter().for_each(|it| record.notes = it);
+            let Some(copy) = burst else { return };
+            record
+                .bursts
+                .retain(|it| it.copy.time + past::DAY > transfer.copy.time || it.copy == copy);
+            record.bursts.push(BeforeBurst { files: touched, copy });
+            record.bursts.sort_by(|one, other| other.cmp(one));
+            record.bursts.truncate(BURSTS);
+        })?;
+        pool.add(transfer.copy);
+        Ok(())
+    }
+
+    /// Of many such copies in a row, only the first has a whole state before it.
+    fn begins_burst(&self, touched: u64) -> bool {
+        let last = std::mem::replace(
+            &mut *locked(&self.incoming.burst_at),
+            (touched >= BURST_FILES).then(Instant::now),
+        );
+        touched >= BURST_FILES && last.is_none_or(|it| it.elapsed() > PROGRESS_AFTER)
+    }
+
+    /// Returns the copy that the transfer to this host needs.
+    pub(super) fn incoming_parent(&self) -> Option<CopyId> {
+        locked(&self.incoming.partial).as_ref()?.transfer.parent
+    }
 }

@@ -1,217 +1,396 @@
-//! The source's side: it copies all directories again and again, and once more after its last write.
+//! The source's side: it sends a snapshot whenever something has changed, and one more after its last write.
 
+use std::io;
+use std::path::PathBuf;
 use std::sync::Arc;
 use std::time::Duration;
 
 use biplane_model::Address;
-use biplane_net::names::Names;
-use futures_util::future::join_all;
-use tokio::net::TcpStream;
+use indicatif::HumanBytes;
 use tokio::time::{Instant, sleep, timeout, timeout_at};
 
-use super::record::Point;
-use super::rsync::{Mode, Sender};
-use super::tree::{DRILL_FILE, Nanos, SetAside, Tree};
-use super::wire::{self, CONNECT, Hello, Key, Purpose, Reply};
-use super::{Files, FilesSettings, StoreEntry, Writes, blocking};
-use crate::engine::EngineError;
+use super::outgoing::{Failure, Outgoing};
+use super::pool::{self, CopyId, Notes};
+use super::roles::new_history;
+use super::state::{Status, Writes};
+use super::stream::Changes;
+use super::sys::{self, Access};
+use super::volume::Volume;
+use super::wire::{self, Ending, Purpose, Reply, Request, Stream, Transfer, Welcome};
+use super::{Files, deep, locked};
 
-/// The shortest pause between two copies.
-const PAUSE_MIN: Duration = Duration::from_secs(1);
-/// A pause is this many times as long as a copy takes, as far as `max_loss` allows.
-const IDLE_FACTOR: u32 = 9;
-/// Delay before the copy for a planned move. The agent must first read the position that this copy reaches.
-const CATCH_UP_DELAY: Duration = Duration::from_millis(600);
-/// Delay before the last copy is tried again. Users wait for it.
-const LAST_COPY_RETRY: Duration = Duration::from_millis(300);
+/// The shortest time between the starts of two copies, unless a move waits. Each costs the application a commit of its volume.
+const COPY_EVERY: Duration = Duration::from_millis(400);
+/// Time between two signs of life on an idle connection.
+const PING_EVERY: Duration = Duration::from_secs(1);
+/// Delay before the standby is asked again.
+const RETRY: Duration = Duration::from_millis(200);
+/// The longest delay after copies that have failed. It doubles with each, so that no link is filled in vain.
+const RETRY_MAX: Duration = Duration::from_secs(30);
+/// A copy shows its progress after this time.
+pub(super) const PROGRESS_AFTER: Duration = Duration::from_secs(2);
+/// Time for which a host that shuts down keeps trying a last copy that fails.
+const LAST_COPY_PATIENCE: Duration = Duration::from_secs(3);
 
-/// Makes one connection's exchange with the agent at `address`.
-pub(super) async fn transfer(
-    settings: &FilesSettings,
-    address: &Address,
-    path: &str,
-    purpose: Purpose,
-    sender: Option<Sender>,
-) -> Reply {
-    let key = Key::read(&settings.key).map_err(|error| error.0)?;
-    let exchange = async {
-        let connect = async {
-            let socket = Names::of_system()
-                .socket(address, Instant::now() + CONNECT)
-                .await
-                .map_err(std::io::Error::other)?;
-            key.connect(TcpStream::connect(socket).await?).await
-        };
-        let mut stream = timeout(CONNECT, connect).await??;
-        let features = sender.as_ref().map(|it| it.features.clone());
-        wire::send(
-            &mut stream,
-            &Hello { paths: settings.names(), path: path.to_owned(), purpose, features },
-        )
-        .await?;
-        let accepted: Reply = wire::receive(&mut stream).await?;
-        let Some(sender) = sender.filter(|_| accepted.is_ok()) else { return Ok(accepted) };
-        let sent = sender.run(&mut stream).await?;
-        wire::send(&mut stream, &sent).await?;
-        let received: Reply = wire::receive(&mut stream).await?;
-        std::io::Result::Ok(sent.and(received))
-    };
-    exchange
-        .await
-        .unwrap_or_else(|error| Err(format!("the agent at {address} cannot be reached: {error}")))
+/// A snapshot of `live`.
+#[derive(Clone, Copy, Debug)]
+pub(super) struct Taken {
+    pub(super) copy: CopyId,
+    /// The last transaction that had changed `live`.
+    pub(super) changed_in: u64,
 }
 
-/// Moves files that were set aside to the source at `address`. Returns the number of those that stay, because the
-/// source has other files of their names.
-pub async fn restore(
-    settings: &FilesSettings,
-    set: &SetAside,
-    address: &Address,
-) -> Result<usize, EngineError> {
-    let sender = Sender::start(&set.directory, Mode::AddMissing, &[]);
-    transfer(
-        settings,
-        address,
-        &set.path,
-        Purpose::Restore,
-        Some(sender.await.map_err(EngineError)?),
-    )
-    .await
-    .map_err(EngineError)?;
-    let failed = |error| EngineError(format!("cannot read {}: {error}", set.directory.display()));
-    let left = set.files().map_err(failed)?.len();
-    if left == 0 {
-        set.discard().map_err(failed)?;
+/// The state of a source's copies.
+#[derive(Debug, Default)]
+pub(super) struct Sending {
+    /// The number of the next snapshot.
+    pub(super) next: u64,
+    /// Whether `next` has been given as a position, so that its copy must be made.
+    pub(super) is_wanted: bool,
+    pub(super) is_taking: bool,
+    pub(super) last: Option<Taken>,
+    /// `last`, if it has found no change. While the application writes, a proof would only cost another commit.
+    pub(super) quiet_since: Option<Taken>,
+    /// The earliest time for the next proof.
+    pub(super) look_at: Option<Instant>,
+    /// The newest copy that the standby is known to have.
+    pub(super) confirmed: Option<CopyId>,
+    pub(super) took: Option<Duration>,
+    pub(super) failure: Option<String>,
+    pub(super) progress: Option<String>,
+    pub(super) deep: Deep,
+}
+
+/// The directories that are too deep for the stream.
+#[derive(Clone, Debug)]
+pub(super) enum Deep {
+    Known(Vec<PathBuf>),
+    /// A copy has met one, so the next searches for them.
+    Unknown,
+}
+
+impl Default for Deep {
+    fn default() -> Self {
+        Self::Known(Vec::new())
     }
-    Ok(left)
+}
+
+impl From<u64> for Sending {
+    fn from(next: u64) -> Self {
+        Self { next, is_wanted: true, ..Self::default() }
+    }
+}
+
+/// A connection to the standby.
+struct Link {
+    stream: Stream,
+    /// The newest copy that both hosts have.
+    common: Option<CopyId>,
+    /// The standby's newest copy.
+    newest: Option<CopyId>,
+    notes: Option<Notes>,
+}
+
+/// A copy that has begun, and the time at which it did.
+struct Begun {
+    outgoing: Outgoing,
+    at: Instant,
+}
+
+/// Where a source sends its copies.
+#[derive(Clone)]
+struct Route {
+    volume: Arc<Volume>,
+    standby: Address,
+    history: Option<u64>,
+}
+
+impl Status {
+    /// Returns the id for the source's next snapshot. The caller holds `changing`.
+    pub(super) fn next_copy(&mut self, volume: &Volume) -> CopyId {
+        let history = volume.pool.read(|it| it.history).unwrap_or_default();
+        let number = self.sending.next;
+        (self.sending.next, self.sending.quiet_since) = (number + 1, None);
+        CopyId { time: super::now().0, history, number }
+    }
+
+    fn route(&self) -> Option<Route> {
+        let entry = self
+            .entry
+            .as_ref()
+            .filter(|it| it.is_adopted && self.is_attached && !self.is_following)?;
+        let volume = Arc::clone(self.source()?);
+        Some(Route {
+            history: volume.pool.read(|it| it.history),
+            volume,
+            standby: entry.other.clone(),
+        })
+    }
+
+    fn is_in_a_hurry(&self) -> bool {
+        self.writes != Writes::Open || self.entry.as_ref().is_some_and(|it| it.is_awaited)
+    }
+
+    fn owes_last_copy(&self) -> bool {
+        let Writes::Closed(last) = self.writes else { return false };
+        self.route().is_some_and(|route| {
+            self.sending
+                .confirmed
+                .is_none_or(|it| Some(it.history) != route.history || it.number < last)
+        })
+    }
+}
+
+/// Returns the newest of this host's copies that the other host has too.
+pub(super) fn newest_common(volume: &Volume, welcome: &Welcome) -> Option<CopyId> {
+    let own = volume.pool.copies();
+    let common = welcome.copies.iter().filter(|it| own.contains(it));
+    common.max_by_key(|it| (Some(**it) == welcome.newest, it.time)).copied()
 }
 
 impl Files {
     /// Runs until the future is dropped.
-    pub(super) async fn keep_sending(self: &Arc<Self>) {
-        let mut due = Instant::now();
-        let mut last_catch_up = None;
-        let mut has_copied = false;
-        let mut changes = self.entry.subscribe();
+    pub(super) async fn keep_sending(&self) {
         loop {
-            let entry = changes.borrow_and_update().clone();
-            let catch_up = entry.as_ref().and_then(|it| it.catch_up);
-            if std::mem::replace(&mut last_catch_up, catch_up) != catch_up && catch_up.is_some() {
-                sleep(CATCH_UP_DELAY).await;
-                due = Instant::now();
-            }
-            if let Some(entry) = entry.filter(|it| it.is_adopted && Instant::now() >= due) {
-                // Users wait for the copy after the last write, so an earlier one must not delay it.
-                let pause = tokio::select! {
-                    biased;
-                    () = self.hurry.notified() => continue,
-                    pause = self.copy_if_source(&entry) => pause,
-                };
-                // The agent may have read no position before the first copy began, and then needs a second one for its guarantee.
-                let is_steady = std::mem::replace(&mut has_copied, pause > PAUSE_MIN);
-                due = Instant::now() + if is_steady { pause } else { pause.min(PAUSE_MIN) };
-            }
-            let next = if Instant::now() < due { due } else { Instant::now() + PAUSE_MIN };
+            let route = self.until(Status::route).await;
+            let has_changed = |status: &Status| {
+                let is_same =
+                    |it: Route| it.history == route.history && it.standby == route.standby;
+                (!status.route().is_some_and(is_same)).then_some(())
+            };
             tokio::select! {
-                _ = timeout_at(next, changes.changed()) => {}
-                () = self.hurry.notified() => due = Instant::now(),
+                () = self.until(has_changed) => {}
+                () = self.keep_sending_to(&route) => {}
             }
         }
     }
 
-    /// Returns the pause before the next copy.
-    async fn copy_if_source(self: &Arc<Self>, entry: &StoreEntry) -> Duration {
-        let Some(record) = self.record() else { return PAUSE_MIN };
-        let (writes, is_following) = self.live(|it| (it.writes, it.is_following));
-        let is_due = match writes {
-            Writes::Open => {
-                entry.is_active && (record.source.is_some() || record.history.is_empty())
+    /// Waits until the standby has the last write of a source that has stopped, unless it cannot get it.
+    pub async fn await_last_copy(&self) {
+        let began = Instant::now();
+        while self.status().owes_last_copy() {
+            if self.status().sending.failure.is_some() && began.elapsed() > LAST_COPY_PATIENCE {
+                return;
             }
-            Writes::Closed(last) => {
-                record.source.is_some()
-                    && !is_following
-                    && record.complete(&self.settings.names()) < Some(last)
+            sleep(RETRY / 4).await;
+        }
+    }
+
+    async fn keep_sending_to(&self, route: &Route) {
+        let (mut begun, mut pause) = (None, RETRY);
+        loop {
+            let confirmed = self.status().sending.confirmed;
+            let (why, has_ended) = match self.connect(route, &mut begun).await {
+                Err(why) => (why, false),
+                Ok((link, arrived)) => {
+                    let failure = self.use_link(route, link, &mut begun, arrived).await;
+                    if matches!(failure, Failure::LongPath) {
+                        self.status().sending.deep = Deep::Unknown;
+                    }
+                    let has_ended = !matches!(failure, Failure::Connection(_));
+                    if has_ended {
+                        begun = None;
+                        self.status().sending.is_wanted = true;
+                    }
+                    (failure.to_string(), has_ended)
+                }
+            };
+            let is_in_a_hurry = {
+                let mut status = self.status();
+                if status.sending.failure.replace(why.clone()).is_none() {
+                    tracing::info!("the files were not copied: {why}; trying again");
+                }
+                status.sending.progress = None;
+                if status.sending.confirmed != confirmed {
+                    pause = RETRY;
+                }
+                status.is_in_a_hurry()
+            };
+            if !has_ended {
+                sleep(RETRY).await;
+                continue;
+            }
+            pause = (pause * 2).min(RETRY_MAX);
+            // A move that begins gets an attempt at once.
+            let _ = timeout(
+                pause,
+                self.until(|it| (it.is_in_a_hurry() && !is_in_a_hurry).then_some(())),
+            )
+            .await;
+        }
+    }
+
+    /// Also returns the bytes of the begun copy that have arrived. One that cannot go on is given up.
+    async fn connect(&self, route: &Route, begun: &mut Option<Begun>) -> Reply<(Link, u64)> {
+        let (stream, welcome) = wire::greet(&self.settings, &route.standby).await?;
+        if let Some(why) = welcome.refusal {
+            return Err(why);
+        }
+        let next = self.status().sending.next;
+        if welcome.newest.is_some_and(|it| Some(it.history) == route.history && it.number >= next) {
+            // This host's disk was set back, so its numbers no longer mean what the standby's do.
+            let volume = Arc::clone(&route.volume);
+            let renamed =
+                self.blocking(move |_| volume.pool.change(|it| it.history = Some(new_history())));
+            renamed.await.map_err(|error| error.to_string())?;
+            self.begin_sending();
+            return Err("the standby has later copies than this host has made".to_owned());
+        }
+        let goes_on = |it: &Begun| {
+            let (copy, arrived) = welcome.partial?;
+            (copy == it.outgoing.transfer.copy && it.outgoing.reaches(arrived)).then_some(arrived)
+        };
+        let arrived = begun.as_ref().and_then(goes_on);
+        let common = newest_common(&route.volume, &welcome);
+        if arrived.is_none() {
+            *begun = None;
+            let mut status = self.status();
+            status.sending.is_wanted |=
+                status.sending.last.is_none_or(|it| Some(it.copy) != welcome.newest);
+            status.sending.confirmed = common.filter(|it| Some(*it) == welcome.newest);
+        }
+        Ok((Link { stream, common, newest: welcome.newest, notes: None }, arrived.unwrap_or(0)))
+    }
+
+    async fn use_link(
+        &self,
+        route: &Route,
+        mut link: Link,
+        begun: &mut Option<Begun>,
+        mut arrived: u64,
+    ) -> Failure {
+        let mut due = Instant::now();
+        loop {
+            let step = match begun {
+                Some(copy) => {
+                    due = copy.at + COPY_EVERY;
+                    self.send_copy(route, &mut link, copy, std::mem::take(&mut arrived))
+                        .await
+                        .map(|()| None)
+                }
+                None => self.begin_or_ping(route, &mut link, due).await,
+            };
+            match step {
+                Ok(next) => *begun = next,
+                Err(failure) => return failure,
+            }
+        }
+    }
+
+    async fn begin_or_ping(
+        &self,
+        route: &Route,
+        link: &mut Link,
+        due: Instant,
+    ) -> Result<Option<Begun>, Failure> {
+        if timeout(PING_EVERY, self.until(|it| it.sending.is_wanted.then_some(()))).await.is_err() {
+            wire::send(&mut link.stream, &Request::Ping).await.map_err(Failure::Connection)?;
+            let newest: Reply<Option<CopyId>> =
+                wire::receive(&mut link.stream).await.map_err(Failure::Connection)?;
+            if newest != Ok(link.newest) {
+                return Err(Failure::Connection(io::Error::other("the standby has changed")));
+            }
+            self.status().sending.failure = None;
+            return Ok(None);
+        }
+        let _ = timeout_at(due, self.until(|it| it.is_in_a_hurry().then_some(()))).await;
+        let (at, volume, common) = (Instant::now(), Arc::clone(&route.volume), link.common);
+        let transfer = self.blocking(move |files| files.take_snapshot(&volume, common)).await?;
+        let pool = &route.volume.pool;
+        Ok(Some(Begun {
+            outgoing: Outgoing::start(pool, &pool.copy(&transfer.copy), transfer)?,
+            at,
+        }))
+    }
+
+    fn take_snapshot(&self, volume: &Volume, common: Option<CopyId>) -> io::Result<Transfer> {
+        let _changing = locked(&self.changing);
+        if !volume.pool.read(|it| it.is_source) {
+            return Err(io::Error::other("this host has become the standby"));
+        }
+        // One step takes the number and the wish, so a fence gets either this snapshot or another.
+        let copy = self.change(|status| {
+            let copy = status.next_copy(volume);
+            (status.sending.is_taking, status.sending.is_wanted) = (true, false);
+            copy
+        });
+        let taken = self.snapshot_live(volume, copy).map(|changed_in| Taken { copy, changed_in });
+        self.change(|Status { sending, .. }| {
+            sending.is_taking = false;
+            let Ok(taken) = taken else { return };
+            let before = sending.last.replace(taken);
+            sending.quiet_since =
+                before.is_some_and(|it| it.changed_in == taken.changed_in).then_some(taken);
+        });
+        taken?;
+        let parent = common.filter(|it| volume.pool.copies().contains(it));
+        let bytes = if parent.is_some() { 0 } else { self.size_of_live(volume)? };
+        Ok(Transfer { copy, parent, bytes, purpose: Purpose::Copy })
+    }
+
+    /// Takes a snapshot that `btrfs send` can read, and returns the last transaction that had changed `live`.
+    pub(super) fn snapshot_live(&self, volume: &Volume, copy: CopyId) -> io::Result<u64> {
+        let pool = &volume.pool;
+        let known = match self.status().sending.deep.clone() {
+            Deep::Known(places) => Some(places),
+            Deep::Unknown => None,
+        };
+        if known.as_ref().is_some_and(Vec::is_empty) {
+            pool.take(copy, &pool.live())?;
+            return Ok(sys::subvolume(&pool.copy(&copy))?.changed_in);
+        }
+        let folded = pool.work("folded");
+        pool::destroy(&folded)?;
+        sys::snapshot(&pool.live(), &folded, Access::Writable)?;
+        let changed_in = sys::subvolume(&folded)?.changed_in;
+        let places = deep::fold(&folded, known)?;
+        self.status().sending.deep = Deep::Known(places);
+        pool.take(copy, &folded)?;
+        pool::destroy(&folded)?;
+        Ok(changed_in)
+    }
+
+    async fn send_copy(
+        &self,
+        route: &Route,
+        link: &mut Link,
+        begun: &mut Begun,
+        arrived: u64,
+    ) -> Result<(), Failure> {
+        let (Transfer { copy, bytes, .. }, at) = (begun.outgoing.transfer.clone(), begun.at);
+        let progress = |sent| {
+            if at.elapsed() > PROGRESS_AFTER {
+                let sending = &mut self.status().sending;
+                (sending.failure, sending.progress) =
+                    (None, Some(progress_of("sent", sent, bytes)));
             }
         };
-        if !is_due {
-            return PAUSE_MIN;
-        }
-        let began = Instant::now();
-        let result = self.copy(&entry.other).await;
-        let took = began.elapsed();
-        let failure = result.err();
-        if let Some(why) = failure.as_ref().filter(|_| self.live(|it| it.failure != failure)) {
-            tracing::warn!("the files were not copied: {why}; trying again");
-        }
-        self.live(|live| {
-            live.copy_time = if failure.is_none() { Some(took) } else { live.copy_time };
-            live.failure.clone_from(&failure);
+        let known = &mut link.notes;
+        let ending = async |changes: &Changes| {
+            let (volume, owners) = (Arc::clone(&route.volume), changes.owners.clone());
+            let learned = self.blocking(move |_| {
+                volume.pool.change(|it| it.notes.owners.learn(&owners, &it.mapping))?;
+                Ok(volume.pool.read(|it| it.notes.clone()))
+            });
+            let notes = learned.await?;
+            self.change(|it| it.reach.note_copy(changes.has_outward_link));
+            let is_new = known.replace(notes.clone()).is_none_or(|it| it != notes);
+            Ok(Ending { notes: is_new.then_some(notes), touched: changes.touched() })
+        };
+        begun.outgoing.send(&mut link.stream, arrived, progress, ending).await?;
+        (link.common, link.newest) = (Some(copy), Some(copy));
+        self.change(|Status { sending, .. }| {
+            (sending.confirmed, sending.took) = (Some(copy), Some(at.elapsed()));
+            (sending.failure, sending.progress) = (None, None);
         });
-        match (failure, writes) {
-            (Some(_), Writes::Closed(_)) if entry.is_moving => LAST_COPY_RETRY,
-            (Some(_), _) => PAUSE_MIN,
-            // A write can wait for the rest of one copy, the pause and another copy.
-            (None, _) => (took * IDLE_FACTOR)
-                .min((entry.max_loss.span() / 2).saturating_sub(took * 2))
-                .max(PAUSE_MIN),
-        }
+        Ok(())
     }
+}
 
-    async fn copy(self: &Arc<Self>, standby: &Address) -> Reply {
-        // A file that changes during the copy may not arrive, so only older ones count as on both
-        // hosts.
-        let began = Nanos::before_next_change();
-        // The number is on disk before the copy begins, so that none is used twice after a crash.
-        let begin = self.change_record(|files, record| {
-            if record.history.is_empty() {
-                files.take_over(record)?;
-            }
-            files.check_markers(record)?;
-            let source = record
-                .source
-                .as_mut()
-                .ok_or_else(|| EngineError("this host has become the standby".to_owned()))?;
-            source.next += 1;
-            Ok((
-                Point { history: record.history.clone(), copy: source.next - 1 },
-                source.parent.clone(),
-            ))
-        });
-        let (point, parent) = begin.await.map_err(|error| error.0)?;
-        let copies = join_all(
-            self.trees
-                .iter()
-                .map(|tree| self.copy_tree(tree, standby, point.clone(), parent.clone())),
-        )
-        .await;
-        copies.into_iter().collect::<Reply>()?;
-        let end = self.change_record(move |_, record| {
-            for path in record.paths.values_mut().filter(|_| record.history == point.history) {
-                (path.copy, path.shared_until) = (Some(point.copy), began);
-            }
-            Ok(())
-        });
-        end.await.map_err(|error| error.0)
+/// Describes a long copy. Only a first copy has a known size.
+pub(super) fn progress_of(verb: &str, bytes: u64, of: u64) -> String {
+    if of == 0 {
+        return format!("{} of a large copy {verb}", HumanBytes(bytes));
     }
-
-    async fn copy_tree(
-        &self,
-        tree: &Tree,
-        standby: &Address,
-        point: Point,
-        parent: Option<Point>,
-    ) -> Reply {
-        let own = tree.clone();
-        let is_empty = blocking(move || own.is_empty())
-            .await
-            .map_err(|error| format!("cannot read {}: {error}", tree.name))?;
-        // rsync deletes nothing that is excluded. A drill's test rows must arrive all the same.
-        let others = if is_empty { vec!["*".to_owned()] } else { self.settings.exclude.clone() };
-        let exclude = [vec![format!("+ /{DRILL_FILE}")], others].concat();
-        let sender = Sender::start(&tree.root, Mode::Mirror, &exclude).await?;
-        let purpose = Purpose::Copy { point, parent, is_empty };
-        transfer(&self.settings, standby, &tree.name, purpose, Some(sender))
-            .await
-            .map_err(|why| format!("{}: {why}", tree.name))
-    }
+    format!("first copy: {} of about {} {verb}", HumanBytes(bytes), HumanBytes(of.max(bytes)))
 }

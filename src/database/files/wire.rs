@@ -1,5 +1,7 @@
-//! The connection between the two agents: TLS with a key that both derive from their shared secret, and in it
-//! a `Hello`, a `Reply`, rsync's own protocol in frames, the sender's `Reply` and the receiver's.
+//! The connection between the two agents: TLS with a key that both derive from their shared secret.
+//!
+//! The side that connects sends a [`Request`], and gets one [`Reply`]. After `Begin`, it sends the stream of `btrfs send` and
+//! `End` without waiting, so a copy takes one round trip. The connection stays open for the next.
 
 use std::io;
 use std::path::Path;
@@ -7,6 +9,8 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use biplane_files::{TEXT_BYTES, read_text};
+use biplane_model::Address;
+use biplane_net::names::Names;
 use rustls::pki_types::{PrivatePkcs8KeyDer, ServerName};
 use rustls::server::WebPkiClientVerifier;
 use rustls::{ClientConfig, RootCertStore, ServerConfig};
@@ -15,52 +19,108 @@ use serde::{Deserialize, Serialize};
 use sha2::{Digest as _, Sha256};
 use tokio::io::{AsyncRead, AsyncReadExt as _, AsyncWrite, AsyncWriteExt as _};
 use tokio::net::TcpStream;
+use tokio::time::{Instant, timeout};
 use tokio_rustls::{TlsAcceptor, TlsConnector, TlsStream};
 
-use super::record::Point;
+use super::pool::{CopyId, Notes};
 use crate::engine::EngineError;
 
 /// Time for a connection and its handshake.
 pub(super) const CONNECT: Duration = Duration::from_secs(5);
-/// Time without a sign of life after which rsync gives a copy up.
-pub(super) const SILENCE: Duration = Duration::from_secs(30);
+/// Time without a sign of life after which a connection counts as broken.
+const SILENCE: Duration = Duration::from_secs(30);
 
 const NAME: &str = "files.biplane.invalid";
 /// The fewest characters of a secret.
 const SECRET_MIN: usize = 24;
 /// Maximum size of one message between two agents.
-const FRAME_BYTES: usize = 256 << 10;
+const FRAME_BYTES: usize = 4 << 20;
+/// Maximum size of one piece of a stream.
+pub(super) const PIECE_BYTES: usize = 256 << 10;
+/// The first byte of such a piece. No JSON begins with it.
+const PIECE: u8 = 0;
 /// The PKCS #8 encoding of an Ed25519 key, up to its seed (RFC 8410).
 const KEY_PREFIX: [u8; 16] =
     [0x30, 0x2e, 2, 1, 0, 0x30, 5, 6, 3, 0x2b, 0x65, 0x70, 4, 0x22, 4, 0x20];
 
 pub(super) type Stream = TlsStream<TcpStream>;
 
-/// The first message of a connection.
-#[derive(Clone, Debug, Serialize, Deserialize)]
-pub(super) struct Hello {
-    /// All paths of the sender's store.
-    pub(super) paths: Vec<String>,
-    /// The one that this connection is for.
-    pub(super) path: String,
-    pub(super) purpose: Purpose,
-    /// The features of the sender's rsync. Absent if it runs none.
-    pub(super) features: Option<String>,
-}
-
 #[derive(Clone, Debug, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
+pub(super) enum Request {
+    /// The first of a connection, with all paths of the sender's store. The reply is a [`Welcome`].
+    Hello {
+        paths: Vec<String>,
+    },
+    /// Tells an idle standby that it has all. The reply is its newest copy.
+    Ping,
+    /// A stream follows, from this byte on. The reply comes after `End`, or earlier with an error, and has a [`Merged`].
+    Begin {
+        transfer: Transfer,
+        offset: u64,
+    },
+    End(Box<Ending>),
+}
+
+/// One snapshot on its way.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub(super) struct Transfer {
+    pub(super) copy: CopyId,
+    /// A copy that both hosts have. The stream then holds only the difference.
+    pub(super) parent: Option<CopyId>,
+    /// About the size of a stream without a parent.
+    pub(super) bytes: u64,
+    pub(super) purpose: Purpose,
+}
+
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "kebab-case")]
 pub(super) enum Purpose {
-    /// Makes the standby's directory equal to the source's. If that one is empty, nothing is deleted.
-    Copy { point: Point, parent: Option<Point>, is_empty: bool },
-    /// Adds files that were set aside to the source's directory, unless it has such names.
-    Restore,
-    /// Only tests the key and the paths.
-    Check,
+    /// The standby's next copy.
+    Copy,
+    /// A set, of which the source adds the files that it lacks below these paths.
+    Restore { only: Vec<std::ffi::OsString> },
+    /// A set that replaces the source's files.
+    RollBack,
+}
+
+#[derive(Clone, Debug, Default, Serialize, Deserialize)]
+pub(super) struct Ending {
+    /// Absent if they are those of the connection's last copy.
+    pub(super) notes: Option<Notes>,
+    /// The number of existing files that this copy deletes or changes.
+    pub(super) touched: u64,
+}
+
+#[derive(Clone, Debug, Default, Serialize, Deserialize)]
+pub(super) struct Welcome {
+    /// Why this host takes no copy now.
+    pub(super) refusal: Option<String>,
+    pub(super) copies: Vec<CopyId>,
+    pub(super) newest: Option<CopyId>,
+    /// A transfer whose connection broke, and the bytes that have arrived.
+    pub(super) partial: Option<(CopyId, u64)>,
+}
+
+/// What a set has changed on the source.
+#[derive(Clone, Debug, Default, Serialize, Deserialize)]
+pub(super) struct Merged {
+    pub(super) added: u64,
+    /// The number of files that stay as they are, although the set's differ.
+    pub(super) left: u64,
+    /// The first of those.
+    pub(super) names: Vec<String>,
+    /// After a roll-back, the set with the files that it has replaced.
+    pub(super) replaced: Option<CopyId>,
 }
 
 /// An error says what failed, for operators.
-pub(super) type Reply = Result<(), String>;
+pub(super) type Reply<T> = Result<T, String>;
+
+pub(super) enum Frame {
+    Piece(Vec<u8>),
+    Request(Request),
+}
 
 /// Both ends' identity.
 #[derive(Clone, Debug)]
@@ -115,7 +175,7 @@ impl Key {
         Ok(Self { client: Arc::new(client), server: Arc::new(server) })
     }
 
-    pub(super) async fn connect(&self, stream: TcpStream) -> io::Result<Stream> {
+    async fn connect(&self, stream: TcpStream) -> io::Result<Stream> {
         prepare(&stream)?;
         let name = ServerName::try_from(NAME).map_err(io::Error::other)?;
         match TlsConnector::from(Arc::clone(&self.client)).connect(name, stream).await {
@@ -133,7 +193,7 @@ impl Key {
     }
 }
 
-/// A reply may take as long as a walk of the whole tree, so only TCP can tell a lost host from a busy one.
+/// A reply may take as long as a sync of a large copy, so only TCP can tell a lost host from a busy one.
 fn prepare(stream: &TcpStream) -> io::Result<()> {
     use rustix::net::sockopt;
     stream.set_nodelay(true)?;
@@ -162,41 +222,56 @@ async fn read_frame(stream: &mut (impl AsyncRead + Unpin + Send)) -> io::Result<
     Ok(bytes)
 }
 
-pub(super) async fn send(stream: &mut Stream, message: &(impl Serialize + Sync)) -> io::Result<()> {
+pub(super) async fn send(
+    stream: &mut (impl AsyncWrite + Unpin + Send),
+    message: &(impl Serialize + Sync),
+) -> io::Result<()> {
     write_frame(stream, &serde_json::to_vec(message)?).await
 }
 
-pub(super) async fn receive<T: DeserializeOwned>(stream: &mut Stream) -> io::Result<T> {
+pub(super) async fn send_piece(
+    stream: &mut (impl AsyncWrite + Unpin + Send),
+    piece: &[u8],
+) -> io::Result<()> {
+    write_frame(stream, &[&[PIECE], lz4_flex::block::compress(piece).as_slice()].concat()).await
+}
+
+pub(super) async fn receive<T: DeserializeOwned>(
+    stream: &mut (impl AsyncRead + Unpin + Send),
+) -> io::Result<T> {
     Ok(serde_json::from_slice(&read_frame(stream).await?)?)
 }
 
-/// Carries rsync's protocol in both directions, until each has ended with an empty frame.
-pub(super) async fn relay(
-    stream: &mut Stream,
-    mut from_rsync: impl AsyncRead + Unpin + Send,
-    mut to_rsync: impl AsyncWrite + Unpin + Send,
-) -> io::Result<()> {
-    let (mut incoming, mut outgoing) = tokio::io::split(stream);
-    let up = async {
-        let mut buffer = vec![0; FRAME_BYTES];
-        loop {
-            let length = from_rsync.read(&mut buffer).await.unwrap_or(0);
-            write_frame(&mut outgoing, &buffer[..length]).await?;
-            if length == 0 {
-                return Ok(());
-            }
+pub(super) async fn receive_frame(stream: &mut Stream) -> io::Result<Frame> {
+    let bytes = read_frame(stream).await?;
+    Ok(match bytes.strip_prefix(&[PIECE]) {
+        Some(piece) => {
+            Frame::Piece(lz4_flex::block::decompress(piece, PIECE_BYTES).map_err(io::Error::other)?)
         }
+        None => Frame::Request(serde_json::from_slice(&bytes)?),
+    })
+}
+
+/// Connects to the other host's agent, and makes sure that it has the same key and paths.
+pub(super) async fn greet(
+    settings: &super::FilesSettings,
+    address: &Address,
+) -> Reply<(Stream, Welcome)> {
+    let key = Key::read(&settings.key).map_err(|error| error.0)?;
+    let exchange = async {
+        let names = Names::of_system();
+        let socket =
+            names.socket(address, Instant::now() + CONNECT).await.map_err(io::Error::other)?;
+        let mut stream = key.connect(TcpStream::connect(socket).await?).await?;
+        send(&mut stream, &Request::Hello { paths: settings.names() }).await?;
+        let welcome: Reply<Welcome> = receive(&mut stream).await?;
+        io::Result::Ok(welcome.map(|it| (stream, it)))
     };
-    let down = async move {
-        loop {
-            let bytes = read_frame(&mut incoming).await?;
-            if bytes.is_empty() {
-                let _ = to_rsync.shutdown().await;
-                return io::Result::Ok(());
-            }
-            // An rsync that has exited explains itself in its status.
-            let _ = to_rsync.write_all(&bytes).await;
-        }
-    };
-    tokio::try_join!(up, down).map(drop)
+    match timeout(CONNECT, exchange).await.unwrap_or_else(|error| Err(error.into())) {
+        Err(error) if error.kind() == io::ErrorKind::UnexpectedEof => Err(format!(
+            "the agent at {address} has closed the connection: check its version and its `key`"
+        )),
+        Err(error) => Err(format!("the agent at {address} cannot be reached: {error}")),
+        Ok(reply) => reply,
+    }
 }

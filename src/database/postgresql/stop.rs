@@ -3,6 +3,7 @@
 use std::sync::atomic::Ordering;
 use std::time::Duration;
 
+use biplane_net::program::stop_options;
 use rustix::process::Signal;
 use tokio::time::{Instant, sleep, timeout};
 
@@ -155,5 +156,11 @@ impl Server {
 }
 
 pub(super) async fn systemctl(verb: &str, unit: &str) -> Result<String> {
-    tool::output(tool::command("systemctl").args(["--no-ask-password", verb, "--", unit])).await
+    tool::output(tool::command("systemctl").args(stop_options(verb)).args([
+        "--no-ask-password",
+        verb,
+        "--",
+        unit,
+    ]))
+    .await
 }

@@ -44,9 +44,9 @@ pub use agent::{
     Agent, AgentInput, AgentOutput, CheckRule, DatabaseSetup, HookKind, LeaseRecord, ProcessLimits,
 };
 pub use database::{
-    Database, DatabaseEntry, DatabaseOrder, DatabaseReport, KeptBound, OrderKind, OrderWish,
-    PeerReply, PeerRequest, Rejoin, ReplicationReport, Store, StoreProgress, StoreReport,
-    StoreReports,
+    Database, DatabaseEntry, DatabaseOrder, DatabaseReport, FilesOrder, FilesQuestion, FilesReply,
+    KeptBound, OrderKind, OrderWish, PeerReply, PeerRequest, Rejoin, ReplicationReport, Store,
+    StoreProgress, StoreReport, StoreReports,
 };
 pub use entry::{FenceEntry, LeaseEntry};
 pub use fence_times::FenceTimes;

@@ -184,6 +184,9 @@ fn refusal_if_unsupported(ruleset: u32, command: &Command) -> Option<RefusalReas
         Command::RewindTime { .. } => (Ruleset::V12, "unknown variant `rewind-time`"),
         Command::Database { .. } => (Ruleset::V12, "unknown variant `database`"),
         Command::Rejoin { .. } => (Ruleset::V12, "unknown variant `rejoin`"),
+        Command::Order { wish: crate::lease::OrderWish::Files(_), .. } => {
+            (Ruleset::V15, "unknown variant `files`")
+        }
         Command::Order { .. } => (Ruleset::V13, "unknown variant `order`"),
         Command::SiteDrill(_) => (Ruleset::V13, "unknown variant `site-drill`"),
         Command::Standby(super::StandbyNews::CutHurts { .. }) => {

@@ -51,7 +51,7 @@ pub(super) enum Ruleset {
     V13,
     /// The arbiter's four rules, applications and files. The bound on a loss outlives a failed start.
     V14,
-    /// The rules of the next release.
+    /// Questions to a store of files.
     V15,
 }
 

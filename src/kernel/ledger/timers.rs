@@ -14,7 +14,8 @@ impl Ledger {
             let split = state.split.as_ref().and_then(|it| it.due);
             let waking = state.wakings.as_ref().and_then(|it| it.next_timer());
             let order = state.database.as_ref().and_then(|it| Some(it.order.as_ref()?.until.at));
-            [ask, freeze, home, errors, split, waking, order].into_iter().flatten().min()
+            let files = state.database.as_ref().and_then(|it| Some(it.files.as_ref()?.until));
+            [ask, freeze, home, errors, split, waking, order, files].into_iter().flatten().min()
         };
         let groups = self.groups().values().filter_map(of_group);
         let drains = self.drains().values().filter_map(|placed| placed.until);

@@ -31,6 +31,7 @@ use std::path::PathBuf;
 use std::sync::atomic::AtomicBool;
 use std::sync::{Arc, Mutex};
 
+use biplane_database::files::Application;
 use biplane_database::{Engine, EngineContext, EngineSettings};
 use biplane_io::agent::{AgentStoreError, DatabaseFiles};
 use biplane_kernel::lease::{DatabaseEntry, HookKind, LeaseEntry, StoreReports};
@@ -47,6 +48,7 @@ use review::Review;
 pub(super) use steps::Extent;
 pub(super) use stored::LeaseRecords;
 use stores::Stores;
+pub(super) use stores::store_directory;
 use tokio::sync::{RwLock, watch};
 
 use super::hooks::HookRunner;
@@ -147,8 +149,8 @@ impl Database {
 
     pub(super) fn create_directories(&self) -> Result<(), AgentStoreError> {
         self.files.create()?;
-        self.stores.iter().flat_map(|it| it.own_directories()).try_for_each(|name| {
-            let file = self.files.engine_dir().with_file_name(name);
+        self.stores.iter().flat_map(|it| it.names()).try_for_each(|name| {
+            let file = store_directory(&self.files.engine_dir(), name);
             std::fs::create_dir_all(&file).map_err(|why| AgentStoreError::File { file, why })
         })
     }
@@ -162,9 +164,21 @@ impl Database {
     }
 
     /// Runs until the future is dropped.
-    pub(super) async fn copy_files(self: Arc<Self>) {
+    pub(super) async fn copy_files(self: Arc<Self>, application: Arc<dyn Application>) {
         if let Some(stores) = &self.stores {
-            stores.copy_files().await;
+            stores.copy_files(&application).await;
+        }
+    }
+
+    /// Checks that the application can start on its files.
+    pub(super) async fn prepare_start(&self) -> Result<(), String> {
+        let Some(stores) = &self.stores else { return Ok(()) };
+        stores.prepare_start().await.map_err(|error| error.0)
+    }
+
+    pub(super) async fn await_last_copies(&self) {
+        if let Some(stores) = &self.stores {
+            stores.await_last_copies().await;
         }
     }
 

@@ -106,6 +106,15 @@ impl Group {
         kill: CancellationToken,
     ) -> bool {
         let is_stopped = planned_stop == PlannedStop::Done;
+        if let Some(database) = self.database.as_ref().filter(|_| order.hook == HookKind::Start) {
+            let prepared = kill.run_until_cancelled(database.prepare_start()).await;
+            if let Err(why) =
+                prepared.unwrap_or_else(|| Err("its files were not ready in time".to_owned()))
+            {
+                *locked(&self.error) = Some(why);
+                return false;
+            }
+        }
         let is_for_processes =
             matches!(order.hook, HookKind::Start | HookKind::Stop | HookKind::Check);
         let Some(database) = self.database.as_ref().filter(|_| !is_for_processes) else {

@@ -14,7 +14,7 @@ use biplane_model::{GroupName, Url};
 use biplane_net::headers::RequestHeaders;
 use biplane_net::names::Names;
 use biplane_net::outbound::{Outbound, Request, ResponseLimits};
-use biplane_net::program::command;
+use biplane_net::program::{command, stop_options};
 use http::Method;
 use tokio::time::{Instant, sleep, timeout};
 
@@ -53,7 +53,13 @@ async fn systemctl(
     words: &[&str],
     units: impl IntoIterator<Item = &String>,
 ) -> Result<String, SystemctlError> {
-    let output = command("systemctl").args(words).args(units).kill_on_drop(true).output().await;
+    let output = command("systemctl")
+        .args(words)
+        .args(stop_options(words[0]))
+        .args(units)
+        .kill_on_drop(true)
+        .output()
+        .await;
     let output = output.map_err(|error| SystemctlError {
         why: format!("cannot run systemctl: {error}"),
         printed: String::new(),

@@ -175,7 +175,8 @@ fn read_file(file: &Path, top: &Section<'_>) -> Option<AgentSettings> {
     let kill_hooks_by = top.choice("kill_hooks_by", &KillHooksBy::ALL.map(|by| (by.as_str(), by)));
     let watchdog = read_watchdog(file, top);
     let (mut groups, mut applications) = read_groups(top);
-    let (databases, stores) = databases::read(file, top, &mut groups, data_dir.as_deref());
+    let (databases, stores) =
+        databases::read(file, top, &mut groups, &applications, data_dir.as_deref());
     // With only a `fence`, a stop has nothing to wait for. Hooks that have a `state` run a database.
     applications.retain(|group, it: &mut ApplicationSettings| {
         let has_stop = |hooks: &Hooks| {

@@ -34,6 +34,7 @@ APPLICATIONS = {
     "mediawiki": Application(WikiUsers, "php8.2-fpm", "php-fpm8.2", Path(__file__).with_name("mediawiki.md")),
 }
 
+AGENT = "biplane-database-agent"
 # Both hosts log to the backups' disk.
 JOB = r"""printf '%s\n' [Timer] 'OnCalendar=*:*:0/2' AccuracySec=50ms > /etc/systemd/system/job.timer
 cat > /etc/systemd/system/job.service <<'END'
@@ -119,7 +120,7 @@ def site_loss(deployment, users):
         require(missing and not beyond, f"Biplane reported {losses}, and of {len(missing)} missing writes these are outside: {beyond}")
     until("the alarm about the files", lambda: deployment.rejoin() and any("biplane files" in it["text"] for it in deployment.get("/v1/alarms")))
     until("the count of the files", lambda: deployment.get("/v1/switchovers")[0]["data"]["stores"]["files"].get("lost"))
-    sets = json.loads(deployment.on(site, "biplane files restore /etc/biplane/agent.toml --json"))
+    sets = [it for answer in json.loads(deployment.biplane("files restore app --json")) for it in answer.get("sets", [])]
     counted = deployment.get("/v1/switchovers")[0]["data"].get("transactions", 0)
     # The database's last transactions are saved too, but only its administrator can replay them.
     left = users.missing()
@@ -133,6 +134,33 @@ def site_loss(deployment, users):
     require("biplane status app" in hint, f"the status of a database does not name its group: {hint}")
     users.writes, users.errors = [it for it in users.writes if it not in left], []
     print(f"ok     the loss of {site}: served after {min(served) - struck:.1f} s; {len(missing)} writes were missing, and {len(left)} after the restore")
+
+
+def shutdown(deployment, users):
+    """Nobody has announced it."""
+    site = deployment.planes()["app"]
+    users.are_acting.set()
+    time.sleep(2)
+    deployment.on(site, "systemctl --no-block exit", code=None)
+    deployment.wait(site)
+    move = deployment.get("/v1/switchovers")[0]
+    require(deployment.planes()["app"] == OTHER[site] and move["kind"] == "planned", f"the host has not handed over: {move}")
+    users.rest()
+    require(not users.missing(), f"the shutdown has lost {users.missing()}")
+    print(f"ok     {site} hands over before it shuts down: nothing is lost, and {len(users.errors)} actions failed")
+    users.errors = []
+    deployment.boot(site)
+    deployment.settle()
+
+
+def written_elsewhere(deployment):
+    """The job opens its file only for a moment."""
+    site, change = deployment.planes()["app"], "/etc/systemd/system/job.service.d/elsewhere.conf"
+    deployment.on(site, f"printf '[Service]\\nExecStart=/bin/sh -c \"date > /srv/report; sleep 0.5\"\\n' > {change}; systemctl daemon-reload")
+    until("`ready` to name the file", lambda: 'outside = ["/srv"]' in " ".join(deployment.biplane("ready app", code=1).split()))
+    deployment.on(site, f"rm {change}; systemctl daemon-reload; sleep 1; rm /srv/report")
+    deployment.settle()
+    print("ok     a file that the application writes outside its volume fails `ready`")
 
 
 def journey(deployment):
@@ -157,7 +185,7 @@ def journey(deployment):
 
 
 def broken_standby(deployment, users):
-    """The standby's application cannot start, and then its directory is replaced by an empty one."""
+    """The standby's application cannot start, and then its volume is lost."""
     standby, broken = OTHER[deployment.planes()["app"]], "/etc/systemd/system/gitea.service.d/broken.conf"
     deployment.on(standby, f"printf '[Service]\\nExecStartPre=/bin/false\\n' > {broken}; systemctl daemon-reload")
     users.are_acting.set()
@@ -167,13 +195,14 @@ def broken_standby(deployment, users):
     events = "\n".join(it for it in deployment.biplane("events").splitlines() if it not in before)
     require("path-broken" not in events, f"a move that returns must not page:\n{events}")
     require("keeps crashing" in deployment.biplane("ready app", code=1), "`ready` must name the failed start")
-    deployment.on(standby, f"rm {broken}; systemctl daemon-reload; mv /var/lib/gitea /var/lib/lost; mkdir /var/lib/gitea")
-    until("the alarm about the directory", lambda: any("not mounted" in it["text"] for it in deployment.get("/v1/alarms")))
-    deployment.on(standby, "mkdir -p /var/lib/gitea/.biplane; rm -f /var/lib/gitea/.biplane/id")
+    lose = "rm /run/biplane-volumes/own-*/*.img; umount /var/lib/gitea /run/biplane-volumes/volume-*"
+    deployment.on(standby, f"rm {broken}; systemctl daemon-reload; systemctl stop {AGENT}; {lose}; systemctl start {AGENT}")
+    until("the alarm about the volume", lambda: any("not mounted" in it["text"] for it in deployment.get("/v1/alarms")))
+    deployment.on(standby, "biplane files discard /etc/biplane/agent.toml volume")
     until("a move", lambda: deployment.biplane(f"switch app --to {standby}"), every=3)
     deployment.settle()
-    expect_nothing_amiss(users, "a replaced directory")
-    print("ok     a move returns from a standby that cannot start, and a replaced directory is filled again")
+    expect_nothing_amiss(users, "a lost volume")
+    print("ok     a move returns from a standby that cannot start, and a lost volume is filled again")
 
 
 def slow_upload(deployment, users):
@@ -200,13 +229,12 @@ def prove(deployment, name, moves, words):
         stores.hooks(deployment)
         return True
     users = application.users(deployment)
-    if words[:1] == ["files"]:
-        stores.measure_tree(deployment, users, int(words[1]))
-        return True
     if words[:1] == ["long"]:
         return long_run.prove(deployment, users, int(*words[1:] or [7200]))
     planned_moves(deployment, users, moves)
     restarts(deployment, application)
+    shutdown(deployment, users)
+    written_elsewhere(deployment)
     site_loss(deployment, users)
     if name == "gitea":
         if not is_quick:

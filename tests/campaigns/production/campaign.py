@@ -182,7 +182,7 @@ def main():
         require(set(options.names) <= set(known), f"the faults are: {', '.join(known)}")
         shares = [share for job in range(options.jobs) if (share := (options.names or known)[job :: options.jobs])]
     clients = {"quick": ["chromium", "certutil"], "firewalls": ["ufw", "firewalld"], "clients": ["chromium", "certutil", "firefox-esr", "go", "java", "bird"]}
-    clients |= {name: [it.program, "gitea", "git", "rsync"] for name, it in application.APPLICATIONS.items()}
+    clients |= {name: [it.program, "gitea", "git", "btrfs"] for name, it in application.APPLICATIONS.items()}
     exit_unless_installed(PROGRAMS + sites.TOOLS + clients.get(options.part, []), ["psycopg2"], root=True)
     common = ["--binary", binary_or_build(options.binary, "release"), *["--keep"] * options.keep, "--layout", options.layout, "--moves", str(options.moves)]
     with concurrent.futures.ThreadPoolExecutor(len(shares)) as pool:

@@ -31,9 +31,12 @@ const LISTED: &[(&str, &str, &str)] = &[
     ("databases", "ERROR on west", "sample output, not compared"),
     ("deployment", "ROUND TRIP", "sample output, not compared"),
     ("docs/index", "cargo install", BY_HAND),
-    ("files", "biplane files list", STORES),
-    ("files", "mkdir -p", STORES),
-    ("files", "btrfs subvolume", STORES),
+    (
+        "files",
+        "biplane files",
+        "tests/campaigns/files runs these commands; the output is not compared",
+    ),
+    ("files", "is a link to", "caused by tests/campaigns/files"),
     ("docs/concepts", "controllers a, b, c", NOTATION),
     (
         "docs/SECURITY",

@@ -244,9 +244,12 @@ impl Driver<'_> {
         }
     }
 
-    /// Returns whether the last copy of a planned move's files is within its usual time, and gateways
-    /// still hold the users. That is no reason for an alarm.
+    /// Returns whether the last copy of the files is on its way, or in a planned move, within its usual time. That is no
+    /// reason for an alarm.
     fn awaits_last_copy(&mut self, switchover: &Switchover) -> bool {
+        if self.cx.ledger.last_copy_is_coming(&switchover.group, &switchover.to) {
+            return true;
+        }
         let copy = self.cx.ledger.copy_time(&switchover.group).filter(|_| switchover.graceful());
         let Some(copy) = copy else { return false };
         let quiet = (copy * 2).min(crate::ledger::limits::USERS_HELD_FOR_RESTART);
@@ -270,7 +273,9 @@ impl Driver<'_> {
             // may reach it. A short wait then loses nothing.
             let lossless =
                 ledger.data_loss(group, to).is_some_and(|it| it.is_within(MaxLoss::None));
-            let due = since + limits::FINAL_POSITION_WAIT;
+            let is_coming = ledger.last_copy_is_coming(group, to);
+            let due =
+                since + if is_coming { settings.all_within() } else { limits::FINAL_POSITION_WAIT };
             if lossless || proof.proof != Proof::Accounted || self.cx.now >= due {
                 return CatchUp::Near;
             }

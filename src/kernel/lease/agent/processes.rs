@@ -29,6 +29,9 @@ pub(super) struct Processes {
     state: ProcessState,
     /// The planned move for which the last stop was begun.
     stopped_for: Option<u64>,
+    /// Whether a store has asked for them to be stopped, while it replaces their files.
+    #[serde(default)]
+    is_paused: bool,
     start_began: Moment,
     start_took: Option<Duration>,
     start_at: Moment,
@@ -56,6 +59,7 @@ impl Agent {
                 ProcessState::Starting
             },
             stopped_for: None,
+            is_paused: false,
             start_began: Moment::ZERO,
             start_took: None,
             start_at: Moment::ZERO,
@@ -67,6 +71,26 @@ impl Agent {
     /// Returns whether a planned stop has succeeded, and nothing was started since.
     pub fn are_processes_stopped(&self, group: &GroupName) -> bool {
         self.groups.get(group).and_then(AgentGroup::process_state) == Some(ProcessState::Stopped)
+    }
+
+    /// Stops a group's processes while it keeps the lease, or lets them run again. Then they start even if they seem to
+    /// run, because an earlier process of the agent may have stopped them.
+    pub fn pause_processes(&mut self, group: &GroupName, is_paused: bool) {
+        let Some(processes) = self.groups.get_mut(group).and_then(|it| it.processes.as_mut())
+        else {
+            return;
+        };
+        processes.is_paused = is_paused;
+        if !is_paused && processes.state == ProcessState::Running {
+            processes.state = ProcessState::Starting;
+        }
+    }
+
+    /// Returns the state of a group's processes. They count as stopped if it has none, or has no lease.
+    pub fn state_of_processes(&self, group: &GroupName) -> ProcessState {
+        let held =
+            self.groups.get(group).filter(|it| it.hold.phase() != Phase::Stopped {} || !it.cleared);
+        held.and_then(AgentGroup::process_state).unwrap_or(ProcessState::Stopped)
     }
 
     pub(super) fn send_process_reports(&mut self) {
@@ -113,8 +137,14 @@ impl AgentGroup {
         let stop_for = self.process_order(epoch).filter(|it| it.stop).and_then(|it| it.awaited_by);
         let running = self.hook.map(|(hook, _)| hook);
         let Some(processes) = &mut self.processes else { return };
-        let must_stop = stop_for.is_some() && processes.stopped_for != stop_for;
-        let must_start = stop_for.is_none() && processes.state != ProcessState::Running;
+        let may_run = matches!(
+            processes.state,
+            ProcessState::Starting | ProcessState::StartFailed | ProcessState::Running
+        );
+        let must_stop = (stop_for.is_some() && processes.stopped_for != stop_for)
+            || (processes.is_paused && may_run);
+        let must_start =
+            stop_for.is_none() && !processes.is_paused && processes.state != ProcessState::Running;
         match running {
             Some(HookKind::Check | HookKind::Start) if must_stop => self.kill_hook(group, out),
             // Users wait, and the stop no longer serves a move.
@@ -122,8 +152,13 @@ impl AgentGroup {
             None if must_stop => {
                 (processes.state, processes.stopped_for) = (ProcessState::Stopping, stop_for);
                 let by = now + processes.limits.stop;
+                let reason = if stop_for.is_some() {
+                    "a planned move stops it"
+                } else {
+                    "its files are replaced"
+                };
                 self.acts = None;
-                self.run(group, (HookKind::Stop, Some(epoch)), "a planned move stops it", by, out);
+                self.run(group, (HookKind::Stop, Some(epoch)), reason, by, out);
             }
             None if must_start && processes.start_at <= now => {
                 if processes.state != ProcessState::StartFailed {

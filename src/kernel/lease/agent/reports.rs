@@ -43,6 +43,11 @@ impl Reporter {
 
     fn has_other_stores(&self, next: &DatabaseReport, stores: &StoreReports) -> bool {
         !store_essentials(next, &self.sent_stores).eq(store_essentials(next, stores))
+            || !self
+                .sent_stores
+                .values()
+                .map(|it| &it.reply)
+                .eq(stores.values().map(|it| &it.reply))
     }
 
     fn is_due(

@@ -6,7 +6,7 @@ use std::time::Duration;
 use biplane_model::{Address, EngineKind, MaxLoss, PlaneName, Promotions, ServiceName, millis};
 use serde::{Deserialize, Serialize};
 
-use super::order::{DatabaseOrder, OrderKind};
+use super::order::{DatabaseOrder, FilesOrder, OrderKind};
 use super::stores::Store;
 
 /// A group's database, as its agents see it.
@@ -61,6 +61,9 @@ pub struct DatabaseEntry {
     /// Whether this store is made of files, and rejoins without asking. Since ruleset 14.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub files_rejoin: bool,
+    /// An operator's question to a store of files, until it is answered. Since ruleset 15.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub files_order: Option<Box<FilesOrder>>,
 }
 
 /// A bound on the loss that holds as long as a stopped primary has accepted no further write.

@@ -25,7 +25,7 @@ mod stores;
 
 pub use entry::{DatabaseEntry, KeptBound};
 pub(super) use guarantee::Guarantor;
-pub use order::{DatabaseOrder, OrderKind, OrderWish};
+pub use order::{DatabaseOrder, FilesOrder, FilesQuestion, FilesReply, OrderKind, OrderWish};
 pub use peer::{PeerReply, PeerRequest};
 pub use report::{DatabaseReport, ReplicationReport};
 pub use settings::{Database, Rejoin};

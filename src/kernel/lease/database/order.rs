@@ -1,6 +1,6 @@
 //! The orders that operators give to the agents of a database.
 
-use biplane_model::{PlaneName, named};
+use biplane_model::{FilesAnswer, FilesRequest, PlaneName, ServiceName, named};
 use serde::{Deserialize, Serialize};
 
 named! {
@@ -48,4 +48,43 @@ pub enum OrderWish {
     End,
     Restart,
     Rebuild,
+    /// Asks a store of files. It ends no other order. Since ruleset 15.
+    Files(Box<FilesQuestion>),
+}
+
+/// A request for the agents of a store of files.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schemas", derive(schemars::JsonSchema))]
+#[serde(deny_unknown_fields)]
+pub struct FilesQuestion {
+    /// Any number, by which the asker knows the answers to this question.
+    pub id: u32,
+    pub store: ServiceName,
+    /// The plane whose agent is asked. Absent for both.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub plane: Option<PlaneName>,
+    pub request: FilesRequest,
+}
+
+/// A question that an agent has yet to answer.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schemas", derive(schemars::JsonSchema))]
+pub struct FilesOrder {
+    /// The index of the log entry that gave it.
+    pub index: u64,
+    pub question: FilesQuestion,
+}
+
+/// An agent's answer to the order with this index.
+#[derive(Clone, Debug, PartialEq, Eq, Hash, Serialize, Deserialize)]
+#[cfg_attr(feature = "schemas", derive(schemars::JsonSchema))]
+pub struct FilesReply {
+    pub index: u64,
+    pub answer: FilesAnswer,
+}
+
+impl FilesQuestion {
+    pub fn is_for(&self, plane: &PlaneName) -> bool {
+        self.plane.as_ref().is_none_or(|own| own == plane)
+    }
 }

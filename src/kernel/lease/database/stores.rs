@@ -9,6 +9,7 @@ use std::time::Duration;
 use biplane_model::{Address, DatabaseState, EngineKind, MaxLoss, PlaneName, ServiceName};
 use serde::{Deserialize, Serialize};
 
+use super::order::FilesReply;
 use super::settings::Rejoin;
 
 /// The settings of a store that moves with a group's first.
@@ -41,6 +42,9 @@ pub struct StoreReport {
     /// From the agent that holds the lease, for each store but the first.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub progress: Option<StoreProgress>,
+    /// For files, the answer to the order in the lease table. Since ruleset 15.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub reply: Option<Box<FilesReply>>,
 }
 
 /// How far the standby of a further store has followed. The fields are those of `ReplicationReport`.
@@ -67,6 +71,6 @@ impl Store {
 
 impl StoreReport {
     pub const fn new(state: DatabaseState, copy_ms: Option<u64>) -> Self {
-        Self { state, copy_ms, progress: None }
+        Self { state, copy_ms, progress: None, reply: None }
     }
 }

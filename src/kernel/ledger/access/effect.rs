@@ -268,6 +268,11 @@ impl Ledger {
                 OrderWish::Restart | OrderWish::Rebuild => {
                     standby().is_some_and(|it| self.against_handover(group, it).is_none())
                 }
+                // These stop the application, and replace its files or end their protection.
+                OrderWish::Files(it) => matches!(
+                    it.request.action,
+                    biplane_model::FilesAction::RollBack | biplane_model::FilesAction::MoveOut
+                ),
                 OrderWish::End => false,
             }
     }

@@ -20,7 +20,7 @@ pub(super) fn forecast(ledger: &Ledger, intent: &Intent) -> Vec<Hold> {
 
 impl Ledger {
     /// Returns what would hold a failover to `to` if the other plane failed, apart from the health of `to`.
-    pub(crate) fn holds_if_failed(&self, group: &GroupName, to: &PlaneName) -> Vec<Hold> {
+    pub fn holds_if_failed(&self, group: &GroupName, to: &PlaneName) -> Vec<Hold> {
         let intent = self.intent(group, to, Origin::Failover);
         intent.map(|it| self.holds_at(&it, Stage::Forecast)).unwrap_or_default()
     }

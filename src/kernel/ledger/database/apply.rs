@@ -174,7 +174,9 @@ pub(crate) fn report(
         .flat_map(|it| Vec::from_iter(it.stores().map(|(name, store)| (name.clone(), store))))
         .collect_map();
     stores.retain(|name, _| known.contains_key(name) && ledger.has(Ruleset::V14));
+    let mut reply = None;
     for store in stores.values_mut() {
+        reply = store.reply.take().or(reply);
         store.state = std::mem::take(&mut store.state).bounded();
         store.progress.take_if(|it| it.history.len() > DATABASE_TEXT);
     }
@@ -192,6 +194,7 @@ pub(crate) fn report(
     let (at, wall) = (ledger.time, ledger.wall);
     let keeps = ledger.has(Ruleset::V14);
     let has_members = ledger.has_members(&group);
+    let has_reply = reply.is_some() && ledger.has(Ruleset::V15);
     let claims = has_members && report.replication.is_some();
     change(ledger, entry, &group, |status| {
         let was_electing = status
@@ -231,8 +234,12 @@ pub(crate) fn report(
             status.discard = Some(fork.id.clone());
         }
         let plane = report.plane.clone();
+        reply.into_iter().for_each(|it| status.note_reply(&plane, *it, at));
         status.servers.insert(plane, Logged { report, holder: holder.clone(), at, wall, stores });
     });
+    if has_reply {
+        ledger.set_timers();
+    }
     review_order(ledger, entry, &group);
     Outcome::Leases { refused: BTreeMap::new() }
 }

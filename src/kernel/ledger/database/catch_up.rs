@@ -4,7 +4,7 @@
 use std::time::Duration;
 
 use biplane_model::{
-    ConcernKind, DatabaseRole, EngineKind, GroupName, Reason, ServiceName, reasons,
+    ConcernKind, DatabaseRole, EngineKind, GroupName, PlaneName, Reason, ServiceName, reasons,
 };
 
 use crate::lease::Store;
@@ -28,6 +28,24 @@ impl Ledger {
     pub(crate) fn copy_time(&self, group: &GroupName) -> Option<Duration> {
         let stores = self.database(group)?.1.replication.as_ref()?.stores.values();
         stores.filter_map(|it| it.copy_ms).max().map(Duration::from_millis)
+    }
+
+    /// Returns whether a fenced plane still lives, and is sending `to` the last copy of its files.
+    pub(crate) fn last_copy_is_coming(&self, group: &GroupName, to: &PlaneName) -> bool {
+        let fence = self.tenure(group).and_then(|it| it.fence_standing());
+        let Some(((settings, status), fence)) = self.database(group).zip(fence) else {
+            return false;
+        };
+        let source =
+            status.servers.get(&fence.plane).filter(|it| it.report.fence == Some(fence.index));
+        let Some((source, target)) = source.zip(status.servers.get(to)) else { return false };
+        settings.stores().filter(|(_, it)| it.engine == EngineKind::Files).any(|(name, _)| {
+            let Some((source, target)) = source.store(name).zip(target.store(name)) else {
+                return false;
+            };
+            target.streaming
+                && source.position.is_some_and(|last| !target.covers(&source.history, last))
+        })
     }
 
     /// Returns whether a planned move would stop a primary that works. No user gains from waiting for any other.

@@ -3,6 +3,7 @@
 pub(super) mod apply;
 pub(super) mod catch_up;
 pub(super) mod failed;
+pub(super) mod files;
 pub(super) mod kept;
 pub(super) mod loss;
 pub(super) mod members;

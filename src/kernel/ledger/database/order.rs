@@ -56,6 +56,9 @@ pub(crate) fn give_order(
     let name = &ledger.database(group).ok_or_else(missing)?.0.name.clone();
     let for_standby = |kind| Ok((kind, Some(standby_for(ledger, group)?), whole_ms(ORDER_LIFE)));
     let (kind, plane, for_ms) = match wish {
+        OrderWish::Files(question) => {
+            return super::files::ask(ledger, entry, &by, group, *question, reason);
+        }
         OrderWish::End => {
             end_order(ledger, entry, group, Ending::By(&by));
             return Ok(());
@@ -167,6 +170,7 @@ pub(super) fn review_order(ledger: &mut Ledger, entry: &mut Entry, group: &Group
 }
 
 pub(crate) fn expire_orders(ledger: &mut Ledger, entry: &mut Entry) {
+    super::files::expire_questions(ledger, entry);
     let is_over = |group: &&GroupName| {
         ledger.database_order(group).is_some_and(|it| it.until.at <= ledger.time)
     };

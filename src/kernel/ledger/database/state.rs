@@ -9,6 +9,7 @@ use biplane_model::{
 };
 use serde::{Deserialize, Serialize};
 
+use super::files::AskedFiles;
 use super::kept::KeptGuarantee;
 use super::members::Claim;
 use super::order::GivenOrder;
@@ -79,6 +80,9 @@ pub struct DatabaseStatus {
     /// When an election inside a Patroni site last ended with a primary. Since ruleset 14.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub(super) elected_at: Option<LedgerTime>,
+    /// The last question to the group's files. Since ruleset 15.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub files: Option<Box<AskedFiles>>,
 }
 
 impl DatabaseStatus {
@@ -123,6 +127,12 @@ impl Ledger {
             catch_up: self.catching_up(group),
             others: settings.others.clone(),
             files_rejoin: settings.engine == EngineKind::Files && settings.rejoin == Rejoin::Auto,
+            files_order: status
+                .files
+                .as_ref()
+                .and_then(|it| it.open_order())
+                .cloned()
+                .map(Box::new),
         })
     }
 }

@@ -23,7 +23,12 @@ catalogue! {
         "after {id}, {files} file(s) that only {plane} had were set aside[ there in {saved}]";
     store_files_wait(name, plane, files) =
         "{name} on {plane} has set aside {files} file(s) that the active plane lacked: on that host, run \
-         `biplane files list /etc/biplane/agent.toml`, and restore or discard those that are left";
+         `biplane files list /etc/biplane/agent.toml`, and restore or discard those that are left"
+        => "{name} on {plane} has set aside {files} file(s) that the active plane lacked: run `biplane files list {name}`, and restore or \
+         discard them";
+    store_has_no_files(group, store) = "{group} has no store {store} with engine = \"files\"";
+    store_is_asked(by, action, name, plane, set, reason) = "{by} orders `files {action}` for {name}[ on {plane}][, set {set}][: {reason}]";
+    store_is_busy(group, action) = "`biplane files {action}` is still at work for {group}: wait for its end";
     store_loss(name, loss) = "of {name}, {loss}";
     store_not_reported(name, plane) = "the agent on {plane} does not report on {name}: add [databases.{name}] to its agent.toml, and restart it";
 }

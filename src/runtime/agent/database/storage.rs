@@ -50,7 +50,10 @@ impl Database {
             let (engine, mut known) = (Arc::clone(engine), std::mem::take(&mut writable));
             *locked(&self.writing_since) = Some(Instant::now());
             let mut test = tokio::task::spawn_blocking(move || {
-                (first_failure(engine.directories(), &mut known), known)
+                (
+                    engine.unwritable().or_else(|| first_failure(engine.directories(), &mut known)),
+                    known,
+                )
             });
             let ended = match timeout(HUNG_AFTER, &mut test).await {
                 Ok(ended) => ended,

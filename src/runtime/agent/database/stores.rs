@@ -1,13 +1,13 @@
 //! Presents the stores of one group to the agent as one engine (see `biplane_kernel::lease::Store`).
 
 use std::collections::BTreeSet;
-use std::path::PathBuf;
+use std::path::{Path, PathBuf};
 use std::sync::{Arc, Mutex};
 
 use async_trait::async_trait;
-use biplane_database::files::{Files, StoreEntry};
+use biplane_database::files::{Application, Files, StoreEntry};
 use biplane_database::{Engine, EngineContext, EngineError, EngineSettings, Finding, Topology};
-use biplane_kernel::lease::{HookKind, LeaseEntry, Rejoin, StoreReport, StoreReports};
+use biplane_kernel::lease::{FilesReply, HookKind, LeaseEntry, Rejoin, StoreReport, StoreReports};
 use biplane_model::{
     Concern, DatabaseRole, DatabaseState, EngineKind, Epoch, LocalFacts, PlaneName, Promotions,
     ServiceName, whole_ms,
@@ -54,6 +54,11 @@ pub(super) struct Stores {
     reports: Mutex<StoreReports>,
 }
 
+/// Returns a store's own directory, which lies beside that of the group's first engine.
+pub(in crate::agent) fn store_directory(first: &Path, store: &ServiceName) -> PathBuf {
+    first.with_file_name(format!("store-{store}"))
+}
+
 impl Stores {
     /// `context` is that of the first store if it is a server. The others get directories beside it.
     pub(super) fn open(
@@ -64,7 +69,7 @@ impl Stores {
         entry: watch::Receiver<Option<LeaseEntry>>,
     ) -> Self {
         let member = |(place, StoreSettings { name, engine }): (usize, &StoreSettings)| {
-            let own = context.directory.with_file_name(format!("store-{name}"));
+            let own = store_directory(&context.directory, name);
             let (name, kind) = (name.clone(), engine.kind());
             match engine {
                 StoreEngine::BuiltIn(EngineSettings::Files(settings)) => {
@@ -107,9 +112,8 @@ impl Stores {
         stores
     }
 
-    /// Returns the names of the directories that the engines need beside the first one's.
-    pub(super) fn own_directories(&self) -> impl Iterator<Item = String> {
-        self.members.iter().map(|it| format!("store-{}", it.name))
+    pub(super) fn names(&self) -> impl Iterator<Item = &ServiceName> {
+        self.members.iter().map(|it| &it.name)
     }
 
     pub(super) fn reports(&self) -> StoreReports {
@@ -127,8 +131,19 @@ impl Stores {
     }
 
     /// Sends and receives files, until the future is dropped.
-    pub(super) async fn copy_files(&self) {
-        join_all(self.files().map(|(_, files)| Arc::clone(files).run())).await;
+    pub(super) async fn copy_files(&self, application: &Arc<dyn Application>) {
+        join_all(self.files().map(|(_, files)| Arc::clone(files).run(Arc::clone(application))))
+            .await;
+    }
+
+    /// Checks that the application can start on its files.
+    pub(super) async fn prepare_start(&self) -> Result<(), EngineError> {
+        self.all(self.known().filter_map(|(it, _)| Some((it, it.files.as_ref()?.prepare_start()))))
+            .await
+    }
+
+    pub(super) async fn await_last_copies(&self) {
+        join_all(self.files().map(|(_, files)| files.await_last_copy())).await;
     }
 
     fn files(&self) -> impl Iterator<Item = (usize, &Arc<Files>)> {
@@ -148,9 +163,14 @@ impl Stores {
                         other: topology.other,
                         max_loss: topology.max_loss,
                         is_active: entry.plane.as_ref() == Some(&self.plane),
-                        is_moving: entry.plane.is_none(),
                         is_adopted: database.adopted,
-                        catch_up: database.catch_up,
+                        is_awaited: database.catch_up.is_some(),
+                        order: (database.files_order.as_deref())
+                            .filter(|it| {
+                                it.question.store == self.members[place].name
+                                    && it.question.is_for(&self.plane)
+                            })
+                            .map(|it| (it.index, it.question.request.clone())),
                         rejoins: other
                             .map_or(database.files_rejoin, |it| it.rejoin == Rejoin::Auto),
                     })
@@ -301,7 +321,12 @@ impl Engine for Stores {
                     .map(|it| Concern { text: self.named(member, &it.text), ..it }),
             );
             let copy_ms = member.files.as_ref().and_then(|it| it.copy_time()).map(whole_ms);
-            reports.insert(member.name.clone(), StoreReport::new(state.bounded(), copy_ms));
+            let answer = member.files.as_ref().and_then(|it| it.answer());
+            let reply = answer.map(|(index, answer)| Box::new(FilesReply { index, answer }));
+            reports.insert(
+                member.name.clone(),
+                StoreReport { reply, ..StoreReport::new(state.bounded(), copy_ms) },
+            );
         }
         *locked(&self.reports) = reports;
         joint
@@ -382,6 +407,10 @@ impl Engine for Stores {
 
     fn directories(&self) -> Vec<PathBuf> {
         self.members.iter().flat_map(|it| it.engine.directories()).collect()
+    }
+
+    fn unwritable(&self) -> Option<String> {
+        self.members.iter().find_map(|it| it.engine.unwritable())
     }
 
     async fn archive_failure(&self) -> Option<Concern> {

@@ -35,14 +35,28 @@ fn unit_name(text: &str) -> Result<String, String> {
             "`{text}` has no processes of its own, so its stop would prove nothing"
         ));
     }
-    if text.starts_with("biplane-") || text.starts_with("postgresql") {
+    if text.starts_with("biplane-") {
         return Err(format!("`{text}` must also run on the standby"));
+    }
+    if text.trim_end_matches(".service") == "postgresql" {
+        return Err(format!(
+            "`{text}` only starts other units: for a server in `paths`, name one such as postgresql@15-main"
+        ));
     }
     Ok(if KINDS.iter().any(|it| text.ends_with(it)) {
         text.to_owned()
     } else {
         format!("{text}.service")
     })
+}
+
+/// Returns whether one of `units` may be that of a PostgreSQL server which an engine controls, and whose unit is `own`.
+pub(super) fn may_run_server(unit: &str, own: Option<&str>) -> bool {
+    let name = unit.trim_end_matches(".service");
+    own.map_or_else(
+        || name.starts_with("postgresql"),
+        |own| own.trim_end_matches(".service") == name,
+    )
 }
 
 pub(super) fn read(section: &Section<'_>) -> ApplicationSettings {

@@ -8,6 +8,7 @@ use biplane_config::reader::{Section, path};
 use biplane_database::{EngineSettings, Login, Tls};
 use biplane_model::{EngineKind, GroupName, ServiceName};
 
+use super::application::ApplicationSettings;
 use super::{Hooks, files, mysql, patroni, postgresql};
 use crate::config::files::path_or_none;
 
@@ -62,6 +63,7 @@ pub(super) fn read(
     file: &Path,
     top: &Section<'_>,
     groups: &mut BTreeMap<GroupName, Hooks>,
+    applications: &BTreeMap<GroupName, ApplicationSettings>,
     data_dir: Option<&Path>,
 ) -> (BTreeMap<GroupName, AgentDatabase>, Stores) {
     let (mut databases, mut stores) = (BTreeMap::new(), Stores::new());
@@ -99,6 +101,16 @@ pub(super) fn read(
                 &write,
             );
         }
+        let units = applications.values().flat_map(|it| &it.units);
+        if let StoreEngine::BuiltIn(EngineSettings::Postgresql(server)) = &engine
+            && let Some(unit) = units
+                .into_iter()
+                .find(|it| super::application::may_run_server(it, server.unit.as_deref()))
+        {
+            let what =
+                format!("`{unit}` is in `units`, and this server must also run on the standby");
+            section.fault(&section.place, "", what, "remove it from `units`");
+        }
         let taken =
             stores.values().flatten().flat_map(|it| it.engine.directories()).chain(data_dir);
         if let Some(other) = taken
@@ -118,6 +130,14 @@ pub(super) fn read(
     }
     stores.retain(|group, all| {
         all.sort_by_key(|it| (store_rank(it.engine.kind()), it.name.clone()));
+        let directories =
+            Vec::from_iter(all.iter().flat_map(|it| it.engine.directories()).map(Path::to_owned));
+        for StoreSettings { name, engine } in all.iter_mut() {
+            let StoreEngine::BuiltIn(EngineSettings::Files(files)) = engine else { continue };
+            files.label = format!("{group}-{name}");
+            files.units = applications.get(group).map(|it| it.units.clone()).unwrap_or_default();
+            files.other_stores.clone_from(&directories);
+        }
         let engine = match &all[0].engine {
             StoreEngine::BuiltIn(settings) => Some(settings.clone()),
             StoreEngine::Hooks(_) => None,

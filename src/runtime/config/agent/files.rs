@@ -3,27 +3,12 @@
 use std::path::{Component, Path};
 
 use biplane_config::reader::{Section, path};
-use biplane_database::files::{CopiedPath, FilesSettings};
+use biplane_database::files::{CopiedPath, FilesSettings, OwnersBy, is_of_the_host};
 
-/// Maximum number of directories in one store. Each has its own rsync.
+use crate::config::files::path_or_none;
+
+/// Maximum number of directories in one store. Each has its own mounts.
 const PATHS_MAX: usize = 32;
-/// Directories with a host's identity or system, which must differ between hosts.
-const OF_THE_HOST: [&str; 14] = [
-    "/",
-    "/boot",
-    "/dev",
-    "/etc",
-    "/etc/biplane",
-    "/etc/ssh",
-    "/etc/systemd",
-    "/home",
-    "/proc",
-    "/run",
-    "/sys",
-    "/usr",
-    "/var",
-    "/var/lib",
-];
 
 pub(super) fn overlaps(one: &Path, other: &Path) -> bool {
     one.starts_with(other) || other.starts_with(one)
@@ -40,10 +25,7 @@ fn against_copying(directory: &Path) -> Option<String> {
             shown.to_string().escape_debug()
         ));
     }
-    OF_THE_HOST
-        .iter()
-        .any(|it| directory == Path::new(it))
-        .then(|| format!("{shown} also holds files that belong to each host"))
+    is_of_the_host(directory).then(|| format!("{shown} also holds files that belong to each host"))
 }
 
 pub(super) fn read(file: &Path, section: &Section<'_>) -> Option<FilesSettings> {
@@ -72,11 +54,39 @@ pub(super) fn read(file: &Path, section: &Section<'_>) -> Option<FilesSettings> 
         let what = format!("must name between 1 and {PATHS_MAX} directories");
         section.fault(&section.place_of("paths"), "paths", what, &format!("write {write}"));
     }
-    let exclude = section.list("exclude", "a list of rsync's patterns, for example [\"/log/\"]");
+    let exclude =
+        section.list("exclude", "a list of patterns for directories, for example [\"/log/\"]");
+    let outside =
+        section.list("outside", "a list of paths, for example [\"/var/lib/php/sessions\"]");
+    let beside =
+        |written: &str| std::path::absolute(file.with_file_name(written)).unwrap_or_default();
+    let owners =
+        section.choice("owners", &[("name", OwnersBy::Name), ("number", OwnersBy::Number)]);
+    let volume = path_or_none(file, section, "volume");
+    if let Some(path) =
+        paths.iter().find(|it| volume.as_ref().is_some_and(|volume| volume.starts_with(&it.path)))
+    {
+        let write = "leave `volume` out: by default, it lies on that directory's disk";
+        section.fault(
+            &section.place_of("volume"),
+            "volume",
+            format!("is inside {}", path.name),
+            write,
+        );
+    }
     let key = path(file, section, "key", "the path of a file with a secret that both hosts share");
     Some(FilesSettings {
         paths,
         exclude: exclude.into_iter().map(|it| it.value).collect(),
+        outside: outside
+            .iter()
+            .filter(|it| !it.value.is_empty())
+            .map(|it| beside(&it.value))
+            .collect(),
+        volume,
+        owners,
         key: key?,
+        file: std::path::absolute(file).unwrap_or_else(|_| file.to_owned()),
+        ..FilesSettings::default()
     })
 }

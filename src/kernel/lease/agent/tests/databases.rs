@@ -45,6 +45,7 @@ impl Host {
             catch_up: None,
             others: BTreeMap::new(),
             files_rejoin: false,
+            files_order: None,
             name: biplane_model::ServiceName::new("orders").unwrap(),
             engine: EngineKind::Hooks,
             endpoints: BTreeMap::new(),

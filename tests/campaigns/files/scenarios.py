@@ -1,0 +1,308 @@
+"""What an operator does with an application's files, and what can go wrong meanwhile. Each function gets a lab of its own."""
+
+import json
+import shlex
+import subprocess
+import time
+
+from lab import APPLICATION
+from pyharness.sites import PLANES
+from pyharness.steps import require, run, until
+
+ODD_TREE = r"""cd /srv/app; mkdir -p invoices projects/alpha log cache/deep 'a b'
+for n in $(seq 30); do echo "document $n" > projects/alpha/$n; done
+echo 1 > invoices/1; echo old > log/east; echo x > "$(printf 'caf\351')"; echo text > one; ln one two; ln -s one link; mkfifo pipe
+truncate -s 300M sparse; echo end >> sparse; echo secret > fixed; echo other > numbered; chown -hR app:app .; chown 963 numbered
+setfacl -m u:guest:rwx -m d:g:guest:rx invoices; setfattr -n user.colour -v red one; chmod 4750 one; chattr +i fixed"""
+DEEP = """python3 -c 'import os
+os.chdir("/srv/app")
+for _ in range(45): os.makedirs("d" * 200, exist_ok=True); os.chdir("d" * 200)
+open("file", "a").write("deep")'"""
+# It writes through a mapping until it is stopped, which changes neither size nor, after the first time, any stamp.
+MAPPED_WRITER = """import mmap, os, signal, time
+stops = []
+signal.signal(signal.SIGTERM, lambda *_: stops.append(1))
+with open("/srv/app/counter", "r+b") as file, mmap.mmap(file.fileno(), 0) as page:
+    count = int(page[:9])
+    while not stops:
+        count += 1
+        page[:9] = b"%09d" % count
+        time.sleep(0.01)
+open("/srv/stopped-at", "w").write("%09d" % count)"""
+
+
+def digest(lab, site, without=()):
+    lines = lab.on(site, f"python3 -B {APPLICATION} digest /srv/app").splitlines()
+    return {it for it in lines if not any(word in it for word in ("/.biplane", "/mark'", *without))}
+
+
+def expect_same(before, after, what):
+    require(before == after, f"{what}: {[it[-200:] for it in sorted(before ^ after)[:6]]}")
+
+
+def expect(text, *words):
+    require(all(it in text for it in words), f"expected {words} in: {text}")
+
+
+def start(lab, **options):
+    lab.configure(**options)
+    lab.start_agents()
+    lab.settle("east")
+
+
+def moves_keep_everything(lab):
+    """Owners by name, ACLs, attributes, flags, links, holes and paths beyond 4,096 bytes. Excluded directories stay."""
+    lab.on("east", ODD_TREE)
+    local = ("/log/", "/cache/", "numbered")
+    before = digest(lab, "east", local)
+    start(lab, store='paths = ["/srv/app"]\nexclude = ["/log/", "cache", "*.tmp"]')
+    expect_same(before, digest(lab, "east", local), "the move into the volume has changed files")
+    require(lab.has("west", "! touch /srv/app/new 2>/dev/null"), "the standby's directory takes writes")
+    lab.on("east", f"{DEEP}; cd /srv/app; mv projects/alpha invoices/; cp -p two next; mv next two")
+    lab.copied("east")
+    sent = lab.bytes_to("west")
+    lab.on("east", f"{DEEP}; touch -r /srv/app/one /run/time; echo next > /srv/app/one; touch -r /run/time /srv/app/one")
+    before = digest(lab, "east", local)
+    lab.switch("west")
+    expect_same(before, digest(lab, "west", local), "the planned move has changed files")
+    require(lab.bytes_to("west") - sent < 1 << 20, "a small change has sent much")
+    require(lab.has("west", "! rm /srv/app/fixed 2>/dev/null"), "an immutable file has lost its flag")
+    require(lab.on("west", "cd /srv/app; ls log cache; stat -c %U log").split() == ["cache:", "log:", "app"], "west's logs are not its own")
+    lab.on("west", "echo new > /srv/app/log/west; setpriv --reuid guest --regid guest --clear-groups touch /srv/app/invoices/by-acl")
+    lab.settle("west")
+    before = digest(lab, "west", local)
+    lab.switch("east")
+    expect_same(before, digest(lab, "east", local), "the move back has changed files")
+    require(lab.on("east", "ls /srv/app/log; stat -c %u /srv/app/numbered").split() == ["east", "963"], "east's own files have changed")
+    lab.settle("east")
+    require(not lab.sets("diverged"), "a planned move has set files aside")
+
+    before = digest(lab, "east")
+    expect(lab.biplane("files move-out app --plane west", code=1), "active plane first")
+    lab.biplane("files move-out app")
+    expect_same(before, digest(lab, "east"), "the move out of the volume has changed files")
+    until("`ready` to fail", lambda: "move-in" in lab.biplane("ready app", code=1))
+    lab.biplane("files discard app volume --plane east")
+    for it in lab.sets("original"):
+        lab.biplane(f"files discard app {it['id']}")
+    require(lab.has("east", "! mountpoint -q /srv/app && ! ls /srv/app/.biplane/* 2>/dev/null"), "something of the volume is left")
+
+
+def sets_come_back(lab):
+    """A returning host keeps what only it had. A restore changes nothing that exists, and a roll-back undoes an encryption."""
+    lab.on("east", "cd /srv/app; mkdir invoices; for n in $(seq 40); do echo plain $n > invoices/$n; done; echo 1 | tee journal sent db")
+    start(lab)
+    lab.copied("east")
+    lab.cut_link(7471)
+    lab.on("east", "cd /srv/app; echo only east >> journal; echo late | tee invoices/late db-journal; sync -f .")
+    lab.lose("east")
+    lab.on("west", "cd /srv/app; chmod 700 invoices; rm sent; head -c 6M /dev/urandom > video")
+    # The rejoin is interrupted, and must not cost the only copy.
+    with lab.throttled("east", "16mbit"):
+        lab.power_on("east")
+        until("the first copy", lambda: lab.has("east", "pgrep -x btrfs >/dev/null"), every=0.05)
+        lab.restart_agent("east", "KILL")
+    lab.settle("west")
+    [diverged] = until("the set", lambda: [it for it in lab.sets("diverged") if it["count"]])
+    require(diverged["files"] == ["/srv/app/db-journal", "/srv/app/invoices/late", "/srv/app/journal"], f"the set: {diverged}")
+    until("the alarm", lambda: any("set aside 3 file" in it["text"] for it in lab.get("/v1/alarms")))
+    expect(lab.biplane("files restore app"), "1 file(s) are back", "/srv/app/journal", "/srv/app/db-journal")
+    after = lab.on("west", "cd /srv/app; stat -c %a invoices; cat invoices/late journal; ls db-journal sent 2>/dev/null || true").split()
+    require(after == ["700", "late", "1"], f"the restore has changed or brought back too much: {after}")
+    expect(lab.on("east", f"cat {diverged['directory']}/srv/app/journal"), "only east")
+    lab.files("east", "discard", diverged["id"])
+    until("the alarm to end", lambda: not any("set aside" in it["text"] for it in lab.get("/v1/alarms")))
+
+    lab.copied("west")
+    before = digest(lab, "west")
+    time.sleep(2.5)
+    lab.on("west", "cd /srv/app/invoices; python3 -c 'for n in range(1, 31): open(str(n), \"w\").write(\"cipher\")'; rm 3[1-9]")
+    lab.copied("west")
+    past = max((it for it in lab.sets("past") if it.get("count")), key=lambda it: it["id"])["id"]
+    expect(lab.biplane(f"files restore app {past} --only /srv/app/invoices/31"), "1 file(s) are back")
+    undo = lab.biplane(f"files roll-back app {past}").split()[-1]
+    expect_same(before, digest(lab, "west"), "the roll-back is not exact")
+    until("the application", lambda: lab.has("west", "test -e /run/runs"))
+    lab.copied("west")
+    expect_same(before, digest(lab, "east"), "the standby lacks the roll-back")
+    lab.files("west", "roll-back", undo)
+    expect(lab.on("west", "cat /srv/app/invoices/1"), "cipher")
+    expect(lab.biplane("files restore app 2001", code=1), "no host that answers has a set")
+
+
+def running_application_moves_in(lab):
+    """The store is as 0.4.0 leaves it. Power fails in the move, which is then repeated while a mapped file is written."""
+    old_set = "/srv/app/.biplane/set-aside/2026-12-01T10:00:00.000Z"
+    lab.on("east", f"""mkdir -p /srv/agent/databases/app/store-files {old_set}; echo kept > {old_set}/upload; cd /srv/app
+        echo '{{"paths": {{"/srv/app": {{}}}}}}' > /srv/agent/databases/app/store-files/files.json
+        printf %09d 0 > counter; head -c 100M /dev/urandom > large; mkdir many; (cd many; touch $(seq 3000)); sync
+        echo {shlex.quote(MAPPED_WRITER)} > /etc/writer.py
+        echo 'cp /srv/app/counter /srv/started-at; setsid -f python3 /etc/writer.py' > /etc/on-start
+        echo 'pkill -f writer.py; while pgrep -f writer.py >/dev/null; do sleep 0.02; done' > /etc/on-stop""")
+    lab.on("west", "mkdir /srv/app; echo stale > /srv/app/counter")
+    lab.configure()
+    lab.start_agents()
+    until("the advice", lambda: f"biplane files move-in {lab.agent_file('east')}" in lab.biplane("ready app", code=1))
+    until("the application", lambda: lab.has("east", "test -e /run/runs"))
+    before = digest(lab, "east", ["counter"])
+
+    lab.on("east", "fallocate -l 1200M /srv/junk")
+    expect(lab.files("east", "move-in", code=1), "the files need", "left")
+    lab.on("east", "rm /srv/junk; cd /srv/app/many; setsid -f sleep 4321 >/dev/null 2>&1")
+    expect(lab.files("east", "move-in", code=1), "sleep", "nothing has moved")
+    lab.on("east", "pkill -f '^sleep 4321'")
+    until("the application", lambda: lab.has("east", "test -e /run/runs"))
+    moving = subprocess.Popen([*lab.enter("east"), lab.binary, "files", "move-in", lab.agent_file("east")], stderr=subprocess.PIPE)
+    next(it for it in moving.stderr if b"stopping the application" in it)
+    lab.lose_power("east")
+    moving.wait()
+    lab.power_on("east")
+    until("the application", lambda: lab.runs_on("east") and lab.has("east", "test -e /run/runs"))
+    expect_same(before, digest(lab, "east", ["counter"]), "the power loss has changed files")
+
+    lab.on("east", "rm -f /srv/stopped-at /srv/started-at")
+    if "already" not in lab.biplane("files move-in app"):
+        counts = until("the application", lambda: lab.on("east", "cat /srv/stopped-at; echo; cat /srv/started-at")).split()
+        require(counts[0] == counts[1], f"the application stopped at {counts[0]}, and went on from {counts[1]}")
+    expect_same(before, digest(lab, "east", ["counter"]), "the move has changed files")
+    lab.settle("east")
+    until("the originals", lambda: len(lab.sets("original")) == 2)
+    originals = {it["plane"]: it["directory"] for it in lab.sets("original")}
+    require(lab.has("east", f"cmp {originals['east']}/large /srv/app/large"), "east's original is gone")
+    expect(lab.on("west", f"cat {originals['west']}/counter"), "stale")
+    expect(lab.files("east", "restore"), "1 file(s) are back")
+    expect(lab.on("east", "cat /srv/app/upload"), "kept")
+
+    # Without its volume, nothing starts and nothing can be written.
+    lab.lose_power("west")
+    lab.on("east", "echo 'cd /srv/app; chattr -i .; mv .biplane .away; chattr +i .' > /etc/on-boot; sync")
+    lab.lose_power("east")
+    lab.power_on("east")
+    until("the reason", lambda: "the volume is not mounted" in lab.server("east").get("note", ""))
+    time.sleep(3)
+    require(lab.has("east", "! test -e /run/runs && ! touch /srv/app/new 2>/dev/null"), "the application runs without its volume")
+    lab.on("east", "cd /srv/app; chattr -i .; mv .away .biplane; chattr +i .")
+    until("the application", lambda: lab.has("east", "test -e /run/runs && test -e /srv/app/large"))
+
+
+def nothing_is_promised_beyond_the_copy(lab):
+    """A link, a mount and a subvolume each fail `ready`, until the line of the advice includes or accepts them."""
+    start(lab)
+    lab.on("east", "mkdir /srv/uploads /srv/app/videos; echo photo > /srv/uploads/1; ln -s /usr/share /srv/app/software")
+    lab.copied("east")
+    lab.biplane("ready app")
+    lab.on("east", "cd /srv/app; ln -s ../uploads uploads; mount -t tmpfs tmpfs videos; echo film > videos/1; btrfs -q subvolume create own")
+    lines = ('paths = ["/srv/app", "/srv/uploads"]', 'outside = ["/srv/app/videos"]', 'outside = ["/srv/app/own"]')
+    until("the concerns", lambda: all(it in lab.concerns("east") for it in lines))
+    expect(lab.biplane("ready app", code=1), "/srv/app/uploads is a link to /srv/uploads")
+    lab.biplane("switch app --to west", code=1)
+    for site in PLANES:
+        lab.write_agent(site, f'{lines[0]}\noutside = ["/srv/app/videos", "/srv/app/own"]')
+        lab.restart_agent(site)
+    until("the advice", lambda: "/srv/uploads is not in a volume" in lab.biplane("ready app", code=1))
+    lab.biplane("files move-in app")
+    lab.settle("east")
+    lab.switch("west")
+    expect(lab.on("west", "cat /srv/app/uploads/1"), "photo")
+    lab.settle("west")
+    expect(lab.on("east", "cat /srv/app/videos/1"), "film")
+
+
+def large_copy_survives_resets_and_a_full_standby(lab):
+    """The image grows. The past makes way for a copy, and one that cannot fit changes nothing."""
+    start(lab, in_cluster='max_loss = "1m"')
+    sent = lab.bytes_to("west")
+    with lab.throttled("west", "24mbit"):
+        lab.on("east", "head -c 20M /dev/urandom > /srv/app/movie")
+        until("the progress", lambda: "of a large copy" in lab.server("west").get("note", ""))
+        for _ in range(3):
+            lab.reset_link()
+            time.sleep(0.7)
+        lab.copied("east")
+    require(lab.bytes_to("west") - sent < 25 << 20, f"{(lab.bytes_to('west') - sent) >> 20} MiB were sent for 20")
+
+    size = "stat -c %s /run/biplane-volumes/own-*/app-files.img"
+    before = int(lab.on("east", size))
+    # Each export is a burst, so the standby keeps the one before while it has room.
+    for _ in range(5):
+        lab.on("east", "cd /srv/app; rm -f export-*; for n in $(seq 10); do head -c 30M /dev/zero > export-$n; done")
+        lab.copied("east")
+        time.sleep(2)
+    require(int(lab.on("east", size)) > before, "the image has not grown")
+    require(all(int(lab.on(it, "df --output=avail /srv | tail -1")) > 40_000 for it in PLANES), "the snapshots have filled a disk")
+    lab.on("west", "fallocate -l $(($(df --output=avail /srv | tail -1) - 2000))K /srv/junk")
+
+    def is_refused():
+        free = int(lab.on("west", "df --output=avail /srv/app | tail -1")) >> 10
+        lab.on("west", f"fallocate -l {max(free - 60, 1)}M $(echo /run/biplane-volumes/volume-*)/junk-{time.time_ns()}", code=None)
+        if free > 70 or [it for it in lab.sets("past") if it["plane"] == "west"]:
+            return False
+        if not (is_full := "too full" in lab.server("east").get("note", "")):
+            lab.on("east", "head -c 100M /dev/zero > /srv/app/too-large; sleep 2")
+        return is_full
+
+    until("the past to go, and a copy to fail", is_refused)
+    require(lab.has("west", "test -e /srv/app/export-10"), "a copy that failed has changed the standby")
+    lab.on("west", "rm /srv/junk /run/biplane-volumes/volume-*/junk*")
+    lab.copied("east")
+    lab.settle("east")
+
+
+def device_and_hosts_own_btrfs(lab):
+    """East names a device, which is formatted only if it is empty. West's directory is on Btrfs."""
+    run("truncate", "-s", "300M", lab.dir / "device", lab.dir / "btrfs")
+    run("mkfs.btrfs", "-q", lab.dir / "btrfs")
+    lab.on("west", f"mkdir /srv/app; mount -o loop {lab.dir}/btrfs /srv/app")
+    device = run("losetup", "--find", "--show", lab.dir / "device").strip()
+    with open(device, "r+b", buffering=0) as disk:
+        # It goes with its last user.
+        run("losetup", "--detach", device)
+        disk.seek(123_456_789)
+        disk.write(b"data")
+        lab.on("east", "echo first > /srv/app/file")
+        lab.configure(in_cluster='max_loss = "10s"\nrejoin = "ask"')
+        lab.write_agent("east", f'paths = ["/srv/app"]\nvolume = "{device}"')
+        lab.start_agents()
+        until("the refusal", lambda: "is not empty" in lab.concerns("east"))
+        disk.seek(123_456_789)
+        require(disk.read(4) == b"data", "the device was written to")
+        disk.seek(123_456_789)
+        disk.write(bytes(4))
+        expect(lab.files("east", "move-in"), "on its own device")
+    lab.settle("east")
+    lab.switch("west")
+    expect(lab.on("west", "cat /srv/app/file; findmnt -no OPTIONS /srv/app; ls /run/biplane-volumes/own-*"), "first", "flushoncommit")
+    require(lab.has("west", "test -d /run/biplane-volumes/own-*/app-files"), "west has an image on its Btrfs")
+    lab.settle("west")
+
+    # The application is broken on a host that still lives, so the failover waits for the last copy.
+    with lab.throttled("east", "8mbit"):
+        lab.on("west", "echo 'head -c 4M /dev/urandom > /srv/app/last' > /etc/on-stop; touch /etc/broken")
+        until("the failover", lambda: lab.runs_on("east"))
+    require(int(lab.on("east", "stat -c %s /srv/app/last")) == 4 << 20, "the failover has not waited for the last copy")
+    require("stuck" not in json.dumps(lab.get("/v1/alarms")), "the wait has raised an alarm")
+    lab.on("west", "rm /etc/broken /etc/on-stop")
+    lab.settle("east")
+
+    lab.cut_off("east")
+    lab.on("east", "echo late > /srv/app/late")
+    until("the failover", lambda: lab.runs_on("west"))
+    lab.heal()
+    until("the question", lambda: lab.server("east").get("role") == "forked")
+    expect(lab.on("east", "cat /srv/app/late"), "late")
+    lab.biplane("database rejoin app --yes")
+    lab.settle("west")
+    require(json.dumps(until("the set", lambda: lab.sets("diverged"))).count("/srv/app/late") == 1, "the rejoin has lost a file")
+
+
+ALL = {
+    it.__name__.replace("_", "-"): it
+    for it in (
+        moves_keep_everything,
+        sets_come_back,
+        running_application_moves_in,
+        nothing_is_promised_beyond_the_copy,
+        large_copy_survives_resets_and_a_full_standby,
+        device_and_hosts_own_btrfs,
+    )
+}
