@@ -73,7 +73,7 @@ impl Room {
 
     /// Returns the room that an image keeps ahead of its writers.
     fn headroom(&self) -> u64 {
-        (self.used / 10).max(2 * GIB).min(self.left() / 2)
+        (self.capacity / 12).clamp(GIB, 4 * GIB).min(self.left() / 2)
     }
 
     /// Returns the room of an image that is yet to be made in `directory`.

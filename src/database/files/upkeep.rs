@@ -18,7 +18,7 @@ use super::{Files, locked, now, past, sys, wire};
 /// Time between two rounds of upkeep. A standby's directories show a new copy this often.
 const TEND_EVERY: Duration = Duration::from_secs(1);
 /// Time between two looks at the room, in which writers must not use up an image's headroom.
-const ROOM_EVERY: Duration = Duration::from_millis(250);
+const ROOM_EVERY: Duration = Duration::from_millis(100);
 /// Time between two looks for what only an operator changes.
 const REVIEW_EVERY: Duration = Duration::from_secs(5);
 /// A source's snapshots that hold less than this are not worth a copy of everything.
@@ -199,7 +199,7 @@ impl Files {
                 if let Err(error) = self.blocking(Self::make_room).await {
                     tracing::debug!(%error, "cannot make room in the volume");
                 }
-                sleep((2 * ROOM_EVERY).max(began.elapsed())).await;
+                sleep((5 * ROOM_EVERY).max(began.elapsed())).await;
             }
         };
         tokio::join!(growth, shortage);
