@@ -1,7 +1,7 @@
 //! Tests of a group with a database, files and processes: each store's loss, the planned stop, and a drill's journey.
 
 use biplane_kernel::drill::{self, DrillKind, FaultRequest};
-use biplane_kernel::lease::{Store, StoreReport};
+use biplane_kernel::lease::{OrderWish, Store, StoreReport};
 use biplane_kernel::switchover::{HoldStage, HookProgram};
 use biplane_model::{DrillId, Verdict};
 use serde_json::json;
@@ -54,6 +54,29 @@ impl TestLedger {
     fn tell_with_files(&mut self, report: DatabaseReport, copy: u64) {
         let command = self.files_command(report, copy);
         assert_eq!(self.settle(command), Outcome::Leases { refused: BTreeMap::new() });
+    }
+
+    /// Returns whether the ledger takes a question.
+    fn ask_files(&mut self, question: serde_json::Value) -> bool {
+        self.counter += 1;
+        let wish = OrderWish::Files(serde_json::from_value(question).unwrap());
+        let (request, by, reason) = (key(1, self.counter), "ann".to_owned(), String::new());
+        self.settle(Command::Order { request, by, group: group("shop"), wish, reason })
+            == Outcome::Done {}
+    }
+
+    fn files_order(&self) -> Option<u64> {
+        Some(testing::database_entry(&self.ledger, &group("shop"))?.files_order?.index)
+    }
+
+    fn answer_from_west(&mut self, index: u64, state: &str) {
+        let mut command = self.files_command(server("west", DatabaseRole::Standby, 90), 7);
+        if let Command::Database { stores, .. } = &mut command {
+            let reply = json!({ "index": index, "answer": { "state": state } });
+            stores.get_mut(&service("files")).unwrap().reply =
+                serde_json::from_value(reply).unwrap();
+        }
+        self.settle(command);
     }
 
     fn processes_command(&mut self, state: &str, answers: Option<u64>) -> Command {
@@ -174,4 +197,39 @@ fn journey_that_fails_before_the_move_moves_nothing() {
         book.ledger.groups()[&group("shop")].failed_drill.is_none(),
         "the standby was not tried"
     );
+}
+
+fn question(action: &str, store: &str) -> serde_json::Value {
+    json!({ "id": 1, "store": store, "plane": "west", "request": { "action": action } })
+}
+
+#[test]
+fn question_about_files_lasts_while_its_agent_works_and_keeps_others_out() {
+    let mut book = TestLedger::application();
+    book.log(vec![Command::Raise { ruleset: 15 }]);
+    assert!(!book.ask_files(question("list", "web")));
+    assert!(book.ask_files(question("roll-back", "files")));
+    let index = book.files_order().unwrap();
+    for _ in 0..3 {
+        book.pass(secs(20));
+        book.answer_from_west(index, "working");
+    }
+    book.answer_from_west(index - 1, "done");
+    assert!(book.files_order() == Some(index) && !book.ask_files(question("list", "files")));
+    assert_eq!(Ledger::from_bytes(&book.ledger.to_bytes()).as_ref(), Ok(&book.ledger));
+    book.answer_from_west(index, "done");
+    assert!(book.files_order().is_none() && book.ask_files(question("list", "files")));
+}
+
+#[test]
+fn question_about_files_lapses_and_an_older_ruleset_takes_none() {
+    let mut book = TestLedger::application();
+    let wish = OrderWish::Files(serde_json::from_value(question("roll-back", "files")).unwrap());
+    let (by, reason) = ("ann".to_owned(), String::new());
+    book.log(vec![Command::Order { request: key(1, 900), by, group: group("shop"), wish, reason }]);
+    assert_eq!(book.files_order(), None);
+    book.log(vec![Command::Raise { ruleset: 15 }]);
+    assert!(book.ask_files(question("roll-back", "files")));
+    book.pass(secs(30));
+    assert_eq!(book.files_order(), None);
 }

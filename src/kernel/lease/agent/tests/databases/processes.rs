@@ -52,3 +52,28 @@ fn failed_stop_is_reported_once_and_a_failed_start_is_repeated() {
     host.pass(3_000);
     assert_eq!(host.reported_processes(), (ProcessState::Running, Some(7)));
 }
+
+#[test]
+fn paused_processes_stay_stopped_through_a_move_that_is_called_off() {
+    let mut host = Host::with_processes();
+    host.agent.pause_processes(&shop(), true);
+    host.pass(1_000);
+    assert_eq!(
+        (host.agent.state_of_processes(&shop()), host.writes()),
+        (ProcessState::Stopped, true)
+    );
+    host.order_processes(Some(7), true);
+    host.order_processes(Some(7), false);
+    assert!(!host.ran.contains(&HookKind::Start));
+    host.agent.pause_processes(&shop(), false);
+    host.pass(1_000);
+    assert_eq!(host.agent.state_of_processes(&shop()), ProcessState::Running);
+}
+
+#[test]
+fn pause_of_an_earlier_process_ends_with_a_start() {
+    let mut host = Host::with_processes();
+    host.agent.pause_processes(&shop(), false);
+    host.pass(1_000);
+    assert_eq!(host.ran, [HookKind::Start]);
+}
