@@ -56,7 +56,7 @@ pub(crate) fn named<'a>(
 }
 
 /// Asks a question at the terminal, and returns whether the answer is yes.
-async fn is_confirmed(question: &str) -> bool {
+pub(crate) async fn is_confirmed(question: &str) -> bool {
     if !(stdin().is_terminal() && stderr().is_terminal()) {
         return false;
     }

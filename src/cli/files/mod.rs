@@ -3,11 +3,14 @@
 mod stores;
 mod text;
 
+use std::io::{IsTerminal as _, stderr, stdin};
+
 use biplane_model::{
     AnswerState, FileSet, FilesAction, FilesRequest, PlaneName, ServiceName, SetKind,
 };
 use serde::Serialize;
 
+use crate::database::is_confirmed;
 use crate::exit::{Exit, Failure};
 use crate::output::render::printable;
 use crate::{Context, block_on, output, typed};
@@ -62,6 +65,9 @@ pub struct OneSet {
     target: Target,
     /// The set, as `biplane files list` names it
     set: String,
+    /// Do not ask at a terminal
+    #[arg(long)]
+    yes: bool,
 }
 
 /// The `--json` output for one set.
@@ -74,16 +80,30 @@ struct Listed<'a> {
 }
 
 impl FilesCommand {
+    /// Returns what a person at a terminal must confirm.
+    fn question(&self) -> Option<String> {
+        match self {
+            Self::RollBack(OneSet { set, yes: false, .. }) => Some(format!(
+                "Stop the application, and put all its files back to {}?",
+                printable(set)
+            )),
+            Self::Discard(OneSet { set, yes: false, .. }) => {
+                Some(format!("Delete {} for good?", printable(set)))
+            }
+            _ => None,
+        }
+    }
+
     fn parts(&self) -> (&Target, FilesRequest) {
         let (target, action, set, only) = match self {
             Self::List { target, set } => (target, FilesAction::List, set.as_ref(), &[][..]),
             Self::Restore { target, set, only } => {
                 (target, FilesAction::Restore, set.as_ref(), &only[..])
             }
-            Self::RollBack(OneSet { target, set }) => {
+            Self::RollBack(OneSet { target, set, .. }) => {
                 (target, FilesAction::RollBack, Some(set), &[][..])
             }
-            Self::Discard(OneSet { target, set }) => {
+            Self::Discard(OneSet { target, set, .. }) => {
                 (target, FilesAction::Discard, Some(set), &[][..])
             }
             Self::MoveIn(target) => (target, FilesAction::MoveIn, None, &[][..]),
@@ -96,17 +116,27 @@ impl FilesCommand {
 pub(crate) fn run(command: &FilesCommand, context: &Context) -> Result<Exit, Failure> {
     let (target, request) = command.parts();
     let answers = block_on(async {
-        carry_out(&Stores::open(target, context).await?, target, &request).await
+        let stores = Stores::open(target, context).await?;
+        let question =
+            command.question().filter(|_| stdin().is_terminal() && stderr().is_terminal());
+        if let Some(question) = question
+            && !is_confirmed(&question).await
+        {
+            return Err(Failure::failed("that was not confirmed: nothing has changed", ""));
+        }
+        carry_out(&stores, target, &request).await
     })??;
     let json = context.shared.json;
     if request.action != FilesAction::List {
-        output(json, &answers, || text::results(&answers, &target.name))?;
+        output(json, &answers, || text::results(&answers, &target.name, request.action))?;
         return Ok(Exit::Done);
     }
     let listed = answers.iter().flat_map(|Answered { store, plane, answer }| {
         answer.sets.iter().map(move |set| Listed { store, plane, set })
     });
-    output(json, &Vec::from_iter(listed), || text::list(&answers, &target.name))?;
+    output(json, &Vec::from_iter(listed), || {
+        text::list(&answers, &target.name, request.set.is_some())
+    })?;
     Ok(Exit::Done)
 }
 
@@ -116,6 +146,11 @@ async fn carry_out(
     request: &FilesRequest,
 ) -> Result<Vec<Answered>, Failure> {
     let no_such_set = |id: &str| {
+        if id == "volume" {
+            let next =
+                format!("`biplane files move-out {}` takes the files out of it", target.name);
+            return Failure::failed("no host that answers has a volume that is out of use", next);
+        }
         let next = format!("`biplane files list {}` shows the sets", target.name);
         Failure::failed(format!("no host that answers has a set `{}`", printable(id)), next)
     };
@@ -144,6 +179,10 @@ async fn carry_out(
                 Some(id) if holders.is_empty() => return Err(no_such_set(id)),
                 // Both hosts can have the same moment, and it must come back only once.
                 Some(_) if request.action != FilesAction::Discard => vec![holders[0].host()],
+                None if holders.is_empty() && !stores.are_all(&all) => {
+                    let what = "no host that answers has a diverged set";
+                    return Err(Failure::failed(what, "repeat this when the other host is back"));
+                }
                 None if holders.is_empty() => all.into_iter().take(1).collect(),
                 Some(_) | None => holders.iter().map(Answered::host).collect(),
             }

@@ -95,7 +95,12 @@ impl Stores {
         }
         let reach = Box::new(Reach::open(&context.shared)?);
         let groups: Vec<GroupStatus> = reach.client.get_json("/v1/groups").await?;
-        let (group, database) = crate::database::named(&groups, &name)?;
+        let (group, database) = crate::database::named(&groups, &name).map_err(|_| {
+            Failure::failed(
+                format!("there is no group or store `{name}` with files"),
+                "`biplane status` lists them",
+            )
+        })?;
         let of_files = || {
             database
                 .stores
@@ -147,6 +152,11 @@ impl Stores {
 
     pub(super) const fn is_one_host(&self) -> bool {
         self.planes.len() == 1
+    }
+
+    /// Returns whether these are all the hosts that were to be asked.
+    pub(super) const fn are_all(&self, hosts: &[Host]) -> bool {
+        hosts.len() == self.names.len() * self.planes.len()
     }
 
     /// Returns each store on the plane that was named, or else on the active one.

@@ -1,32 +1,37 @@
 //! The text of `biplane files`.
 
-use biplane_model::{FileSet, SetKind};
+use biplane_model::{FileSet, FilesAction, SetKind};
 
 use super::stores::Answered;
 use crate::output::render::{printable, wrapped};
+
+/// The number of names that a restore shows of the files that it leaves out.
+const LEFT_SHOWN: usize = 10;
 
 pub(super) fn line(Answered { store, plane, answer }: &Answered) -> String {
     printable(&format!("{store} on {plane}: {}", answer.text))
 }
 
-fn names(set: &FileSet) -> String {
-    let mut text = format!("    in {}\n", printable(&set.directory));
-    text.extend(set.files.iter().map(|it| format!("      {}\n", printable(it))));
-    let more = set.count.unwrap_or(0).saturating_sub(set.files.len() as u64);
+fn names(set: &FileSet, limit: usize) -> String {
+    let shown = &set.files[..set.files.len().min(limit)];
+    let mut text = String::from_iter(shown.iter().map(|it| format!("    {}\n", printable(it))));
+    let more = set.count.unwrap_or(0).saturating_sub(shown.len() as u64);
     if more > 0 {
-        text += &format!("      and {more} more\n");
+        text += &format!("    and {more} more\n");
     }
-    text
+    text + &format!("  root can read this set on its host in\n  {}\n", printable(&set.directory))
 }
 
-fn description(set: &FileSet) -> String {
+/// The count of a set that `is_named` is that of its differences from the present.
+fn description(set: &FileSet, is_named: bool) -> String {
     match (set.kind, set.count) {
         (SetKind::Diverged, Some(count)) => {
             format!("diverged: {count} file(s) that only this host had")
         }
         (SetKind::Diverged, None) => "diverged".to_owned(),
         (SetKind::Original, _) => "from before the move into the volume".to_owned(),
-        (SetKind::Past, Some(count)) if set.files.is_empty() && count > 0 => {
+        (SetKind::Past, Some(0)) if !is_named => "past: just before a roll-back".to_owned(),
+        (SetKind::Past, Some(count)) if !is_named => {
             format!("past: just before {count} files changed or went")
         }
         (SetKind::Past, Some(count)) => format!("past: {count} file(s) have since changed or gone"),
@@ -36,7 +41,7 @@ fn description(set: &FileSet) -> String {
     }
 }
 
-pub(super) fn list(answers: &[Answered], target: &str) -> String {
+pub(super) fn list(answers: &[Answered], target: &str, is_named: bool) -> String {
     let mut text = String::new();
     for Answered { store, plane, answer } in answers {
         text += &format!(
@@ -44,9 +49,9 @@ pub(super) fn list(answers: &[Answered], target: &str) -> String {
             if answer.sets.is_empty() { ": no sets" } else { "" }
         );
         for set in &answer.sets {
-            text += &format!("  {}  {}\n", printable(&set.id), description(set));
-            if !set.files.is_empty() {
-                text += &names(set);
+            text += &format!("  {}  {}\n", printable(&set.id), description(set, is_named));
+            if is_named || !set.files.is_empty() {
+                text += &names(set, usize::MAX);
             }
         }
     }
@@ -72,22 +77,25 @@ pub(super) fn list(answers: &[Answered], target: &str) -> String {
     text
 }
 
-pub(super) fn results(answers: &[Answered], target: &str) -> String {
+pub(super) fn results(answers: &[Answered], target: &str, action: FilesAction) -> String {
     let mut text = String::new();
     for answered in answers {
-        text += &wrapped(&line(answered), "  ");
+        // These change the active plane, and not the host that has the set.
+        let changes_active = matches!(action, FilesAction::Restore | FilesAction::RollBack);
+        let line = if changes_active { printable(&answered.answer.text) } else { line(answered) };
+        text += &wrapped(&line, "  ");
         for set in &answered.answer.sets {
-            let (id, count) = (printable(&set.id), set.count.unwrap_or(0));
-            text += &wrapped(
-                &format!(
-                    "{count} file(s) of {id} are left out, because they would replace or act on a file that exists:"
-                ),
-                "  ",
+            let (id, count, plane) = (printable(&set.id), set.count.unwrap_or(0), &answered.plane);
+            let left = format!(
+                "{count} file(s) of the set {id} on {plane} are left out, because they would replace or act on a file that exists:"
             );
-            text += &names(set);
+            text += &(wrapped(&left, "  ") + &names(set, LEFT_SHOWN));
+            let advice = "Never copy a database's file or journal over a live one: that damages it. Copy its whole directory from the set to \
+                          another place, open it there, and take out the rows that you need. Other files you can copy by hand.";
+            text += &wrapped(advice, "");
             let (purpose, command) = match set.kind {
                 SetKind::Past => ("to put all files back as they were", "roll-back"),
-                _ => ("copy those that you want by hand, and then delete the set", "discard"),
+                _ => ("to delete the set afterwards, which ends its alarm", "discard"),
             };
             text += &format!("{purpose}:\n  biplane files {command} {target} {id}\n");
         }

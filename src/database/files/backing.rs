@@ -285,6 +285,11 @@ impl Backing {
         let Self::Image(file) = self else { return Ok(()) };
         let (room, point) = (self.room()?, self.point());
         let device = sys::device(&point)?;
+        // `fstrim` punches holes into an image whatever its options are.
+        if fs::metadata(file).about(file)?.blocks() * 512 + MIB < device.size {
+            let image = OpenOptions::new().write(true).open(file)?;
+            return fallocate(image, FallocateFlags::empty(), 0, device.size).about(file);
+        }
         // Metadata can run out while data has room, so only what is given to neither counts.
         let wanted =
             room.headroom() + coming.saturating_sub(room.free.saturating_sub(device.unallocated));

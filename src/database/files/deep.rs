@@ -43,11 +43,17 @@ fn search(root: &File, top: &Path) -> io::Result<Vec<PathBuf>> {
     Ok(found)
 }
 
+/// Gives `live` the two entries that `fold` fills. If a snapshot created them, `live` could give their numbers to other files
+/// in the same transaction, and `btrfs send` would take those for the same.
+pub(super) fn prepare(live: &Path) -> io::Result<()> {
+    fs::create_dir_all(live.join(MOVED))?;
+    File::options().append(true).create(true).open(live.join(PLACES)).map(drop)
+}
+
 /// Moves the deep directories of a writable snapshot, and returns them. Unless they are `known`, it reads the whole tree.
 pub(super) fn fold(snapshot: &Path, known: Option<Vec<PathBuf>>) -> io::Result<Vec<PathBuf>> {
     let (root, searches) = (File::open(snapshot)?, known.is_none());
     let mut pending = known.map_or_else(|| search(&root, Path::new("")), Ok)?;
-    fs::create_dir(snapshot.join(MOVED))?;
     let mut places = Vec::new();
     while !pending.is_empty() {
         for place in std::mem::take(&mut pending) {
@@ -68,11 +74,12 @@ pub(super) fn fold(snapshot: &Path, known: Option<Vec<PathBuf>>) -> io::Result<V
 
 /// Undoes `fold` in a writable snapshot, if it was done.
 pub(super) fn unfold(snapshot: &Path) -> io::Result<()> {
-    let Some(bytes) = if_there(fs::read(snapshot.join(PLACES)))? else { return Ok(()) };
+    let Some(bytes) = if_there(fs::read(snapshot.join(PLACES)))?.filter(|it| !it.is_empty()) else {
+        return Ok(());
+    };
     let (root, places) = (File::open(snapshot)?, serde_json::from_slice::<Vec<OsString>>(&bytes)?);
     for (number, place) in places.iter().enumerate().rev() {
         shift(&root, &moved(number), Path::new(place))?;
     }
-    fs::remove_dir(snapshot.join(MOVED))?;
-    fs::remove_file(snapshot.join(PLACES))
+    fs::write(snapshot.join(PLACES), "")
 }

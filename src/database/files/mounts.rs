@@ -66,7 +66,12 @@ fn mount_id(path: &Path) -> io::Result<u64> {
 
 impl Mounts {
     pub(super) fn read() -> io::Result<Self> {
-        let list = std::fs::read("/proc/thread-self/mountinfo")?;
+        Self::seen_by(Path::new("/proc/thread-self"))
+    }
+
+    /// Reads the mounts of a process, which is given by its directory in `/proc`.
+    pub(super) fn seen_by(process: &Path) -> io::Result<Self> {
+        let list = std::fs::read(process.join("mountinfo"))?;
         Ok(Self(list.split(|it| *it == b'\n').filter_map(parse).collect()))
     }
 

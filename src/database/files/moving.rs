@@ -156,7 +156,7 @@ impl Files {
 
     /// Moves a new store's files in before the application's first start. Otherwise it starts on them as they are.
     pub(super) fn move_in_unasked(&self) -> io::Result<()> {
-        if self.volume().is_some()
+        if self.volume().is_some_and(|it| !it.inside().is_empty())
             || self.status().not_moved.is_some()
             || self.directory.join(RSYNC_RECORD).exists()
         {
@@ -174,13 +174,14 @@ impl Files {
             Ok(text) => tracing::info!("{text}"),
             Err(error) => {
                 tracing::warn!("the files stay outside a volume: {error}");
-                self.status().not_moved = Some(error.to_string());
+                // After a lease that has ended meanwhile, the next start tries again.
+                self.change(|it| it.not_moved = it.is_serving().then(|| error.to_string()));
             }
         }
         self.attach()
     }
 
-    /// Keeps a store whose volume was removed from getting a new one by itself.
+    /// Keeps files that have left their volume from moving in again by themselves.
     pub(super) fn note_used(&self) -> io::Result<()> {
         let file = self.directory.join(RSYNC_RECORD);
         biplane_files::write_through(&file, &file.with_extension("next"), b"{}").about(file)
@@ -206,9 +207,12 @@ impl Files {
         if outside.is_empty() {
             return self.make_local(tell);
         }
+        let directories =
+            outside.iter().map(|it| Ok(Place::of(it)?.path)).collect::<io::Result<Vec<_>>>()?;
+        self.check_only_application_uses(&directories)?;
         let mut size = Size::default();
-        for path in &outside {
-            measure(&Place::of(path)?.path, &mut size, &|it| {
+        for directory in &directories {
+            measure(directory, &mut size, &|it| {
                 tell.now_and_then(|| format!("counted {} files", it.files));
                 self.check_running()
             })?;
@@ -299,10 +303,7 @@ impl Files {
             text += &format!(". The application was stopped for {stopped:.1?}");
         }
         if files > 0 {
-            text += &format!(
-                ". The original stays until you discard it: `{}` names it",
-                self.settings.command("list")
-            );
+            text += ". The original stays until you discard it: `biplane files list` names it";
         }
         Ok(text)
     }
@@ -404,6 +405,7 @@ impl Files {
             ));
         }
         self.seal(&volume)?;
+        self.note_used()?;
         self.status().is_unsealed = true;
         let (pool, places) = (&volume.pool, Vec::from_iter(volume.inside()));
         let is_source = pool.read(|it| it.is_source);
@@ -443,7 +445,9 @@ impl Files {
             ));
         }
         approach(&mut mirrors)?;
-        tell.now("stopping the application for the last changes");
+        if is_source {
+            tell.now("stopping the application for the last changes");
+        }
         let (paused, changing) = (self.pause()?, locked(&self.changing));
         let mut finish = || {
             if pool.read(|it| it.is_source) != is_source || self.status().is_heard() {
@@ -467,9 +471,8 @@ impl Files {
         self.change(|it| (it.shown, it.reach) = (None, Default::default()));
         drop(changing);
         Ok(format!(
-            "{} moved back to this host's own disk. Nothing is copied to the other plane now. The volume stays until you run `{} volume`",
+            "{} moved back to this host's own disk. Nothing is copied to the other plane now. The volume stays until you discard the set `volume`",
             listed(&places),
-            self.settings.command("discard"),
         ))
     }
 }

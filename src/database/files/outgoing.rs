@@ -8,8 +8,8 @@ use std::process::Stdio;
 use tokio::io::{AsyncReadExt as _, AsyncWrite};
 use tokio::process::Child;
 
-use super::pool::Pool;
 use super::stream::Changes;
+use super::volume::Volume;
 use super::wire::{self, Ending, Merged, PIECE_BYTES, Reply, Request, Stream, Transfer};
 
 /// The sent bytes that are kept for the next connection. That is more than the buffers of both hosts' sockets hold.
@@ -21,6 +21,8 @@ pub(super) enum Failure {
     Connection(io::Error),
     /// A path is too long for the stream.
     LongPath,
+    /// The difference is larger than all files, as when a hole has replaced data: the stream has that as zeros.
+    Inflated,
     /// The other host or `btrfs send` has given up.
     Ended(String),
 }
@@ -30,6 +32,7 @@ impl std::fmt::Display for Failure {
         match self {
             Self::Connection(error) => write!(f, "the connection to the other host broke: {error}"),
             Self::LongPath => f.write_str("a path is longer than 4,096 bytes"),
+            Self::Inflated => f.write_str("the changes are larger than all files"),
             Self::Ended(why) => f.write_str(why),
         }
     }
@@ -51,14 +54,18 @@ pub(super) struct Outgoing {
     /// The place in the stream of the first kept byte, and of the byte after the last.
     kept_from: u64,
     read: u64,
+    /// The size from which a stream without a parent would be smaller.
+    limit: u64,
 }
 
 impl Outgoing {
-    pub(super) fn start(pool: &Pool, snapshot: &Path, transfer: Transfer) -> io::Result<Self> {
+    pub(super) fn start(volume: &Volume, snapshot: &Path, transfer: Transfer) -> io::Result<Self> {
         let mut command = crate::tool::command("btrfs");
         command.args(["--quiet", "send"]);
+        let mut limit = u64::MAX;
         if let Some(parent) = &transfer.parent {
-            command.arg("-p").arg(pool.copy(parent));
+            command.arg("-p").arg(volume.pool.copy(parent));
+            limit = volume.backing.room()?.used.saturating_mul(3) / 2 + KEPT_BYTES;
         }
         let child = command.arg(snapshot).stdout(Stdio::piped()).stderr(Stdio::piped()).spawn();
         let child = child.map_err(|error| {
@@ -71,6 +78,7 @@ impl Outgoing {
             kept: VecDeque::new(),
             kept_from: 0,
             read: 0,
+            limit,
         })
     }
 
@@ -156,6 +164,9 @@ impl Outgoing {
         self.changes.read(&piece);
         if self.changes.has_long_path {
             return Err(Failure::LongPath);
+        }
+        if self.read > self.limit {
+            return Err(Failure::Inflated);
         }
         while self.read - self.kept_from > KEPT_BYTES {
             self.kept_from += self.kept.pop_front().map_or(0, |it| it.len() as u64);

@@ -116,9 +116,12 @@ impl Permutation {
             if from < until { format!("{from} {from} {}\n", until - from) } else { String::new() }
         };
         let (mut text, mut next) = (String::new(), 0);
-        for (in_volume, on_host) in &self.0 {
-            text += &format!("{}{in_volume} {on_host} 1\n", unchanged(next, *in_volume));
-            next = in_volume.saturating_add(1);
+        let pairs =
+            Vec::from_iter(self.0.iter().map(|(in_volume, on_host)| (*in_volume, *on_host)));
+        for run in pairs.chunk_by(|one, other| (one.0 + 1, one.1.wrapping_add(1)) == *other) {
+            let ((in_volume, on_host), length) = (run[0], run.len() as u32);
+            text += &format!("{}{in_volume} {on_host} {length}\n", unchanged(next, in_volume));
+            next = in_volume.saturating_add(length);
         }
         text + &unchanged(next, u32::MAX)
     }
@@ -140,6 +143,16 @@ mod tests {
         assert_eq!(
             permutation.ranges(),
             "0 0 3000\n3000 3001 1\n3001 3000 1\n3002 3002 4294964293\n"
+        );
+    }
+
+    #[test]
+    fn users_that_are_shifted_alike_take_one_line() {
+        let named = Names::from_iter((1_000..1_400).map(|it| (it, Some(it.to_string()))));
+        let permutation = Permutation::of(&named, |name| Some(name.parse::<u32>().unwrap() + 1));
+        assert_eq!(
+            permutation.ranges(),
+            "0 0 1000\n1000 1001 400\n1400 1000 1\n1401 1401 4294965894\n"
         );
     }
 

@@ -34,7 +34,7 @@ pub(super) const ORIGINAL: &str = "original-";
 /// An original while its files are moved there.
 const UNFINISHED: &str = "unfinished";
 /// Holds the engine's mounts. They are not in `data_dir`, which operators may delete.
-const RUN: &str = "/run/biplane-volumes";
+pub(super) const RUN: &str = "/run/biplane-volumes";
 
 /// Returns the name in `/run` for something that belongs to `path`.
 pub(super) fn run_path(kind: &str, path: &Path) -> PathBuf {

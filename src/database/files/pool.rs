@@ -3,7 +3,8 @@
 //! | name | content |
 //! |---|---|
 //! | `live` | the subvolume that the application writes to. Only a source has it |
-//! | `copies/ID` | a read-only snapshot of `live`, taken here or received. One that is writable was interrupted |
+//! | `copies/ID` | a read-only snapshot of `live`, taken here or received |
+//! | `unsynced/ID` | says that this copy does not count yet. `btrfs receive` makes it read-only before its data is on the disk |
 //! | `local/HASH` | an excluded directory while there is no `live`, in which it is a subvolume of its own |
 //! | `work/*` | subvolumes of a step that has not ended |
 //! | `record.json` | the [`Record`] |
@@ -29,6 +30,7 @@ use super::tree::{self, About as _, Found, Next, if_there, open_directory, open_
 use super::{deep, locked};
 
 pub(super) const FILES: &str = "files";
+const UNSYNCED: &str = "unsynced";
 const RECORD: &str = "record.json";
 
 /// Names a snapshot on both hosts. They are ordered by time.
@@ -166,13 +168,14 @@ fn remove_with(subvolume: &Path, take_out: &dyn Fn(&Path) -> io::Result<()>) -> 
 impl Pool {
     /// Reads a volume, and changes nothing.
     pub(super) fn open(root: PathBuf) -> io::Result<Self> {
-        // An earlier process may have ended between a copy's arrival and its sync.
+        // An earlier process may have ended before a copy's second sync.
         syncfs(File::open(&root)?)?;
         let file = root.join(RECORD);
         let record = if_there(fs::read(&file))?.map(|it| serde_json::from_slice(&it));
         let mut copies = BTreeSet::new();
         for path in entries(&root.join("copies"))? {
             let id = path.file_name().and_then(|it| CopyId::of_name(it.to_str()?));
+            let id = id.filter(|it| !root.join(UNSYNCED).join(it.name()).exists());
             copies.extend(id.filter(|_| sys::subvolume(&path).is_ok_and(|it| it.is_read_only)));
         }
         Ok(Self {
@@ -185,7 +188,7 @@ impl Pool {
 
     /// Removes what an earlier process has left unfinished.
     pub(super) fn tidy(&self) -> io::Result<()> {
-        for name in ["copies", "local", "work"] {
+        for name in ["copies", "local", "work", UNSYNCED] {
             create_private(&self.root.join(name))?;
         }
         // A roll-back has ended between its two renames.
@@ -203,13 +206,27 @@ impl Pool {
     pub(super) fn drop_partial_copies(&self) -> io::Result<()> {
         let whole = BTreeSet::from_iter(self.copies().iter().map(|it| self.copy(it)));
         let all = entries(&self.root.join("copies"))?;
-        all.iter().filter(|it| !whole.contains(*it)).try_for_each(|it| destroy(it))
+        all.iter().filter(|it| !whole.contains(*it)).try_for_each(|it| destroy(it))?;
+        entries(&self.root.join(UNSYNCED))?.iter().try_for_each(fs::remove_file)
+    }
+
+    /// Precedes the arrival of a copy. Btrfs commits in order, so the disk never has that copy without this.
+    pub(super) fn expect(&self, id: &CopyId) -> io::Result<()> {
+        fs::write(self.root.join(UNSYNCED).join(id.name()), "")
+    }
+
+    /// Brings a copy that has arrived to the disk, and then the fact that it is whole.
+    pub(super) fn settle(&self, id: &CopyId) -> io::Result<()> {
+        self.sync()?;
+        fs::remove_file(self.root.join(UNSYNCED).join(id.name()))?;
+        self.sync()
     }
 
     /// Deletes everything in the volume.
     pub(super) fn clear(&self) -> io::Result<()> {
         if_there(fs::remove_file(self.root.join(RECORD)))?;
         destroy(&self.live())?;
+        if_there(fs::remove_dir_all(self.root.join(UNSYNCED)))?;
         for name in ["copies", "local", "work"] {
             entries(&self.root.join(name))?.iter().try_for_each(|it| destroy(it))?;
         }
@@ -295,7 +312,7 @@ impl Pool {
         Ok(())
     }
 
-    /// Returns whether a copy has one of the flags that are noted. Only one that was taken on this host can.
+    /// Returns whether a copy has one of the flags that are noted.
     pub(super) fn has_flags(&self, id: &CopyId) -> bool {
         let Ok(root) = File::open(self.copy(id)) else { return false };
         let is_flagged = |path: &String| matches!(tree::find(&root, Path::new(path)), Ok(Some(it)) if !it.flags().is_empty());
@@ -303,6 +320,7 @@ impl Pool {
     }
 
     /// Takes the flags of `chattr` off a copy's files. `btrfs receive` cannot change an immutable file of its parent.
+    /// This fails for a copy that was received, and the source then sends one without a parent.
     pub(super) fn clear_flags(&self, id: &CopyId) -> io::Result<()> {
         let (copy, mut flagged) = (self.copy(id), Vec::new());
         let root = File::open(&copy)?;

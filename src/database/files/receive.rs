@@ -131,10 +131,12 @@ impl Incoming {
         if said.contains("No space left") {
             return Err(io::ErrorKind::StorageFull.into());
         }
-        if said.contains("not permitted") {
-            return Err(io::Error::new(io::ErrorKind::PermissionDenied, said));
-        }
-        Err(io::Error::other(format!("btrfs receive failed ({}): {said}", output.status)))
+        let kind = if said.contains("not permitted") {
+            io::ErrorKind::PermissionDenied
+        } else {
+            io::ErrorKind::Other
+        };
+        Err(io::Error::new(kind, format!("btrfs receive failed ({}): {said}", output.status)))
     }
 }
 
@@ -331,8 +333,9 @@ impl Files {
     fn admit(&self, transfer: &Transfer) -> io::Result<Arc<Volume>> {
         if let Some((volume, parent)) = self.volume().zip(transfer.parent)
             && volume.pool.has_flags(&parent)
+            && let Err(error) = volume.pool.clear_flags(&parent)
         {
-            volume.pool.clear_flags(&parent)?;
+            tracing::debug!(%error, "the parent keeps its flags");
         }
         if transfer.purpose != Purpose::Copy {
             let volume = self.source_volume()?;
@@ -359,7 +362,7 @@ impl Files {
                 let status = self.status();
                 status.source().is_some() && !status.may_rejoin()
             };
-            if must_ask && self.has_own_files(&volume, transfer.parent)? {
+            if must_ask && self.has_own_files(&volume, transfer.base)? {
                 self.change(|it| it.is_forked = true);
                 return Err(io::Error::other(
                     "there are files that the active plane lacks: it waits for `biplane database rejoin`",
@@ -371,6 +374,7 @@ impl Files {
             volume.backing.room()?.check(transfer.bytes)?;
             volume.fit(transfer.bytes)?;
         }
+        pool.expect(&transfer.copy)?;
         Ok(volume)
     }
 
@@ -431,13 +435,13 @@ impl Files {
         Ending { notes, touched }: Ending,
     ) -> io::Result<()> {
         let pool = &volume.pool;
-        pool.sync()?;
+        pool.settle(&transfer.copy)?;
         let _changing = locked(&self.changing);
         self.hear().map_err(io::Error::other)?;
         if pool.read(|it| it.history != Some(transfer.copy.history)) {
             return self.join_history(volume, transfer, notes);
         }
-        let burst = transfer.parent.filter(|_| self.begins_burst(touched));
+        let burst = transfer.base.filter(|_| self.begins_burst(touched));
         pool.change(|record| {
             notes.into_iter().for_each(|it| record.notes = it);
             let Some(copy) = burst else { return };
@@ -463,6 +467,6 @@ impl Files {
 
     /// Returns the copy that the transfer to this host needs.
     pub(super) fn incoming_parent(&self) -> Option<CopyId> {
-        locked(&self.incoming.partial).as_ref()?.transfer.parent
+        locked(&self.incoming.partial).as_ref()?.transfer.base
     }
 }

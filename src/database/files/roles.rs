@@ -220,7 +220,7 @@ impl Files {
         first: &Transfer,
         notes: Option<Notes>,
     ) -> io::Result<()> {
-        let (pool, base) = (&volume.pool, first.parent);
+        let (pool, base) = (&volume.pool, first.base);
         let was_source = pool.read(|it| it.history.filter(|_| it.is_source));
         let own = match was_source {
             Some(_) if self.has_nothing_beyond(volume, base)? => None,

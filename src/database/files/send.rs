@@ -27,6 +27,10 @@ const PING_EVERY: Duration = Duration::from_secs(1);
 const RETRY: Duration = Duration::from_millis(200);
 /// The longest delay after copies that have failed. It doubles with each, so that no link is filled in vain.
 const RETRY_MAX: Duration = Duration::from_secs(30);
+/// After so many streams in a row that Btrfs could not make or apply, the next builds on no parent.
+const BROKEN_STREAMS: u32 = 3;
+/// What the error of such a stream contains.
+const BROKEN_STREAM: &str = "ERROR";
 /// A copy shows its progress after this time.
 pub(super) const PROGRESS_AFTER: Duration = Duration::from_secs(2);
 /// Time for which a host that shuts down keeps trying a last copy that fails.
@@ -89,6 +93,8 @@ struct Link {
     /// The standby's newest copy.
     newest: Option<CopyId>,
     notes: Option<Notes>,
+    /// Whether the next stream is to have no parent.
+    must_send_all: bool,
 }
 
 /// A copy that has begun, and the time at which it did.
@@ -177,16 +183,24 @@ impl Files {
     }
 
     async fn keep_sending_to(&self, route: &Route) {
-        let (mut begun, mut pause) = (None, RETRY);
+        let (mut begun, mut pause, mut broken) = (None, RETRY, 0);
         loop {
             let confirmed = self.status().sending.confirmed;
             let (why, has_ended) = match self.connect(route, &mut begun).await {
                 Err(why) => (why, false),
-                Ok((link, arrived)) => {
+                Ok((mut link, arrived)) => {
+                    link.must_send_all = broken >= BROKEN_STREAMS;
                     let failure = self.use_link(route, link, &mut begun, arrived).await;
                     if matches!(failure, Failure::LongPath) {
                         self.status().sending.deep = Deep::Unknown;
                     }
+                    broken = match &failure {
+                        _ if self.status().sending.confirmed != confirmed => 0,
+                        Failure::Ended(why) if why.contains(BROKEN_STREAM) => broken + 1,
+                        Failure::Ended(_) => 0,
+                        Failure::Inflated => BROKEN_STREAMS,
+                        Failure::Connection(_) | Failure::LongPath => broken,
+                    };
                     let has_ended = !matches!(failure, Failure::Connection(_));
                     if has_ended {
                         begun = None;
@@ -249,7 +263,10 @@ impl Files {
                 status.sending.last.is_none_or(|it| Some(it.copy) != welcome.newest);
             status.sending.confirmed = common.filter(|it| Some(*it) == welcome.newest);
         }
-        Ok((Link { stream, common, newest: welcome.newest, notes: None }, arrived.unwrap_or(0)))
+        Ok((
+            Link { stream, common, newest: welcome.newest, notes: None, must_send_all: false },
+            arrived.unwrap_or(0),
+        ))
     }
 
     async fn use_link(
@@ -295,15 +312,22 @@ impl Files {
         }
         let _ = timeout_at(due, self.until(|it| it.is_in_a_hurry().then_some(()))).await;
         let (at, volume, common) = (Instant::now(), Arc::clone(&route.volume), link.common);
-        let transfer = self.blocking(move |files| files.take_snapshot(&volume, common)).await?;
-        let pool = &route.volume.pool;
+        let parent = common.filter(|_| !link.must_send_all);
+        let transfer =
+            self.blocking(move |files| files.take_snapshot(&volume, common, parent)).await?;
+        let volume = &route.volume;
         Ok(Some(Begun {
-            outgoing: Outgoing::start(pool, &pool.copy(&transfer.copy), transfer)?,
+            outgoing: Outgoing::start(volume, &volume.pool.copy(&transfer.copy), transfer)?,
             at,
         }))
     }
 
-    fn take_snapshot(&self, volume: &Volume, common: Option<CopyId>) -> io::Result<Transfer> {
+    fn take_snapshot(
+        &self,
+        volume: &Volume,
+        base: Option<CopyId>,
+        parent: Option<CopyId>,
+    ) -> io::Result<Transfer> {
         let _changing = locked(&self.changing);
         if !volume.pool.read(|it| it.is_source) {
             return Err(io::Error::other("this host has become the standby"));
@@ -323,9 +347,9 @@ impl Files {
                 before.is_some_and(|it| it.changed_in == taken.changed_in).then_some(taken);
         });
         taken?;
-        let parent = common.filter(|it| volume.pool.copies().contains(it));
+        let parent = parent.filter(|it| volume.pool.copies().contains(it));
         let bytes = if parent.is_some() { 0 } else { self.size_of_live(volume)? };
-        Ok(Transfer { copy, parent, bytes, purpose: Purpose::Copy })
+        Ok(Transfer { copy, base, parent, bytes, purpose: Purpose::Copy })
     }
 
     /// Takes a snapshot that `btrfs send` can read, and returns the last transaction that had changed `live`.
@@ -341,6 +365,7 @@ impl Files {
         }
         let folded = pool.work("folded");
         pool::destroy(&folded)?;
+        deep::prepare(&pool.live())?;
         sys::snapshot(&pool.live(), &folded, Access::Writable)?;
         let changed_in = sys::subvolume(&folded)?.changed_in;
         let places = deep::fold(&folded, known)?;
@@ -378,7 +403,7 @@ impl Files {
             Ok(Ending { notes: is_new.then_some(notes), touched: changes.touched() })
         };
         begun.outgoing.send(&mut link.stream, arrived, progress, ending).await?;
-        (link.common, link.newest) = (Some(copy), Some(copy));
+        (link.common, link.newest, link.must_send_all) = (Some(copy), Some(copy), false);
         self.change(|Status { sending, .. }| {
             (sending.confirmed, sending.took) = (Some(copy), Some(at.elapsed()));
             (sending.failure, sending.progress) = (None, None);

@@ -102,6 +102,11 @@ fn is_companion(live: &File, path: &Path) -> io::Result<bool> {
 /// Adds the files of a set that `live` lacks.
 fn merge(set: &Path, live: &Path, only: &[OsString]) -> io::Result<Merged> {
     let (from, to, mut merged) = (File::open(set)?, File::open(live)?, Merged::default());
+    for path in only.iter().map(Path::new) {
+        let lacks =
+            || io::Error::other(format!("the set has nothing to restore at {}", shown_name(path)));
+        tree::find(&from, path)?.ok_or_else(lacks)?;
+    }
     tree::walk(&from, |path, found| {
         let is_named = only.is_empty() || only.iter().any(|it| path.starts_with(it));
         if !path.starts_with(FILES) || found.0.stx_ino == 2 {
@@ -194,8 +199,7 @@ impl Files {
                 &pool.copy(&copy).join(FILES),
                 Content::Snapshot(copy),
             );
-            set.shown.count =
-                diverged.map_or(burst.map(|it| it.files), |it| it.files).filter(|it| *it > 0);
+            set.shown.count = diverged.map_or(burst.map(|it| it.files), |it| it.files);
             sets.push(set);
         }
         if volume.inside().is_empty() && !self.status().is_heard() {
@@ -344,7 +348,13 @@ impl Files {
     fn delete(&self, content: &Content) -> io::Result<()> {
         match (content, self.volume()) {
             (Content::Directories(parts), _) => {
-                parts.iter().try_for_each(|(_, it)| tree::remove(it))
+                parts.iter().try_for_each(|(_, it)| {
+                    tree::remove(it)?;
+                    // These stay while they hold anything else.
+                    let own = it.ancestors().skip(1).take_while(|it| it.iter().any(|it| it == OWN));
+                    own.for_each(|it| _ = fs::remove_dir(it));
+                    Ok(())
+                })
             }
             (Content::Snapshot(copy), Some(volume)) => {
                 let _changing = locked(&self.changing);
@@ -413,7 +423,7 @@ impl Files {
         let (sets, mut added, mut left) = (sets.await?, 0, Vec::new());
         if sets.is_empty() {
             return Ok(done(
-                "no set has diverged. To bring back the files of an earlier moment, name its set",
+                "this host has no diverged set. To bring back the files of an earlier moment, name its set",
             ));
         }
         for set in sets {
@@ -448,7 +458,7 @@ impl Files {
         let replaced =
             self.deliver(&set, Purpose::RollBack, tell).await?.replaced.map(|it| it.set_id());
         Ok(done(format!(
-            "the files are as they were at {}, and the application starts again. To undo this within a day, roll back to {}",
+            "on the active plane, the files are as they were at {}, and the application starts again. To undo this within a day, roll back to {}",
             set.shown.id,
             replaced.unwrap_or_default()
         )))
@@ -539,14 +549,15 @@ impl Files {
         // A selection shares no history with any copy.
         let parent = newest_common(volume, &welcome)
             .filter(|it| volume.pool.copies().contains(&copy) && *it != copy);
-        let mut outgoing =
-            Outgoing::start(&volume.pool, &snapshot, Transfer { copy, parent, bytes: 0, purpose })?;
+        let mut outgoing = Outgoing::start(
+            volume,
+            &snapshot,
+            Transfer { copy, base: parent, parent, bytes: 0, purpose },
+        )?;
         let progress =
             |sent| tell.now_and_then(|| format!("{} sent to the active plane", HumanBytes(sent)));
         let sent = outgoing.send(&mut stream, 0, progress, async |_| Ok(Ending::default())).await;
-        sent.map_err(|why| {
-            io::Error::other(format!("{why}; nothing is lost, so repeat the command"))
-        })
+        sent.map_err(|why| io::Error::other(format!("{why}; the set stays as it is")))
     }
 
     /// Changes the source's files by a set that is in its volume.

@@ -16,6 +16,10 @@ use rustix::mount::{OpenTreeFlags, open_tree};
 
 use super::owners::Mapping;
 
+/// Linux's limits for a mapping.
+const MAP_BYTES: usize = 4_096;
+const MAP_LINES: usize = 340;
+
 const BTRFS: u8 = 0x94;
 /// The flag of a read-only snapshot in `btrfs_ioctl_vol_args_v2`.
 const CREATE_READ_ONLY: u64 = 2;
@@ -187,6 +191,11 @@ pub(super) fn view(directory: &Path, mapping: &Mapping, access: Access) -> io::R
 
 /// A mount takes its mapping from a user namespace, which only a process without threads can create.
 fn user_namespace(mapping: &Mapping) -> io::Result<File> {
+    let maps = [mapping.users.ranges(), mapping.groups.ranges()];
+    if maps.iter().any(|it| it.len() >= MAP_BYTES || it.lines().count() > MAP_LINES) {
+        let why = "too many owners have other numbers on this host: give them the same, or write owners = \"number\"";
+        return Err(io::Error::other(why));
+    }
     let mut command = crate::tool::command("cat").into_std();
     // SAFETY: the closure makes one system call, and allocates nothing.
     unsafe {
@@ -197,8 +206,8 @@ fn user_namespace(mapping: &Mapping) -> io::Result<File> {
     };
     let mut child = command.stdin(Stdio::piped()).spawn()?;
     let process = Path::new("/proc").join(child.id().to_string());
-    let namespace = std::fs::write(process.join("uid_map"), mapping.users.ranges())
-        .and_then(|()| std::fs::write(process.join("gid_map"), mapping.groups.ranges()))
+    let namespace = std::fs::write(process.join("uid_map"), &maps[0])
+        .and_then(|()| std::fs::write(process.join("gid_map"), &maps[1]))
         .and_then(|()| File::open(process.join("ns/user")));
     // This closes its input.
     child.wait()?;

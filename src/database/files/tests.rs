@@ -82,6 +82,7 @@ fn deep_directories_are_folded_below_the_limit_and_return() {
         rustix::fs::mkdirat(&parent, &name, rustix::fs::Mode::RWXU).unwrap();
         tree::open_directory(&parent, &name).unwrap()
     });
+    deep::prepare(top.path()).unwrap();
     let mut known = None;
     for _ in 0..2 {
         known = Some(deep::fold(top.path(), known).unwrap());
@@ -92,7 +93,7 @@ fn deep_directories_are_folded_below_the_limit_and_return() {
         .unwrap();
         deep::unfold(top.path()).unwrap();
         tree::open_below(&root, Path::new(&[name.as_str(); 50].join("/"))).unwrap();
-        assert_eq!(tree::names(&root).unwrap(), [name.as_str()]);
+        assert_eq!(fs::read_dir(top.path().join("deep")).unwrap().count(), 0);
     }
 }
 

@@ -29,7 +29,14 @@ impl Files {
     pub(super) async fn keep_tending(&self) {
         let (mut reviewed_at, mut warnings, mut last) = (None::<Instant>, Vec::new(), None);
         loop {
-            let failure = self.blocking(Self::tend).await.err().map(|it| it.to_string());
+            let concern = |kind, error: io::Error| Concern::new(kind, error.to_string(), "");
+            let failure = match self.blocking(Self::attach).await {
+                // A copy that cannot be shown could not be promoted either.
+                Err(error) => Some(concern(ConcernKind::Loss, error)),
+                Ok(()) => {
+                    self.blocking(Self::tend).await.err().map(|it| concern(ConcernKind::Error, it))
+                }
+            };
             if let Some(why) = failure.as_ref().filter(|_| failure != last) {
                 tracing::error!("{why}");
             }
@@ -37,15 +44,15 @@ impl Files {
                 warnings = self.blocking(|files| Ok(files.warnings())).await.unwrap_or_default();
                 reviewed_at = Some(Instant::now());
             }
-            let error = failure.iter().map(|why| Concern::new(ConcernKind::Error, why, ""));
-            self.status().concerns.insert(Topic::Upkeep, error.chain(warnings.clone()).collect());
+            self.status()
+                .concerns
+                .insert(Topic::Upkeep, failure.iter().chain(&warnings).cloned().collect());
             last = failure;
             sleep(TEND_EVERY).await;
         }
     }
 
     fn tend(&self) -> io::Result<()> {
-        self.attach()?;
         let Some(volume) = self.volume() else { return Ok(()) };
         let is_unsealed = self.status().is_unsealed;
         if is_unsealed && let Ok(_moving) = self.moving.try_lock() {

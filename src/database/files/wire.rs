@@ -66,7 +66,9 @@ pub(super) enum Request {
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub(super) struct Transfer {
     pub(super) copy: CopyId,
-    /// A copy that both hosts have. The stream then holds only the difference.
+    /// The newest copy that both hosts have.
+    pub(super) base: Option<CopyId>,
+    /// The same, if the stream holds only the difference to it.
     pub(super) parent: Option<CopyId>,
     /// About the size of a stream without a parent.
     pub(super) bytes: u64,

@@ -1,5 +1,6 @@
 //! Finds out from Linux which files processes write to.
 
+use std::collections::BTreeSet;
 use std::fs;
 use std::io;
 use std::os::fd::{AsFd as _, AsRawFd as _};
@@ -15,6 +16,7 @@ use tokio::time::{Instant, sleep};
 
 use super::Files;
 use super::mounts::{Mount, Mounts};
+use super::place::RUN;
 use super::state::Status;
 use super::volume::Volume;
 
@@ -62,20 +64,60 @@ fn open_for_writing(process: &Path) -> Vec<PathBuf> {
 
 /// Checks that no process is left in these directories, whose writes a last pass would miss.
 pub(super) fn check_unused(directories: &[PathBuf], holding: Holding) -> io::Result<()> {
-    for process in processes() {
+    check_not_mounted_elsewhere(directories)?;
+    check_processes(processes(), directories, holding)
+}
+
+fn check_processes(
+    processes: impl Iterator<Item = PathBuf>,
+    directories: &[PathBuf],
+    holding: Holding,
+) -> io::Result<()> {
+    for process in processes {
         let directory =
             fs::read_link(process.join("cwd")).ok().filter(|_| holding == Holding::Anything);
         let mut held = open_for_writing(&process).into_iter().chain(directory);
         let Some(path) = held.find(|it| directories.iter().any(|top| it.starts_with(top))) else {
             continue;
         };
-        let name = fs::read_to_string(process.join("comm")).unwrap_or_default();
+        let (user, path) = (name_of(&process), path.display());
         return Err(io::Error::other(format!(
-            "{} (process {}) uses {}: end it or let it leave that directory, or add its unit to `units`",
-            name.trim(),
-            process.file_name().unwrap_or_default().display(),
-            path.display()
+            "{user} uses {path}: if you work there, run `cd /`; otherwise end that process, or add its unit to `units`"
         )));
+    }
+    Ok(())
+}
+
+fn name_of(process: &Path) -> String {
+    let name = fs::read_to_string(process.join("comm")).unwrap_or_default();
+    format!("{} (process {})", name.trim(), process.file_name().unwrap_or_default().display())
+}
+
+/// A container, or another mount of a directory, would keep the old files when that directory shows new ones.
+fn check_not_mounted_elsewhere(directories: &[PathBuf]) -> io::Result<()> {
+    let own = Mounts::read()?;
+    let mut namespaces = BTreeSet::new();
+    for process in processes()
+        .filter(|it| fs::read_link(it.join("ns/mnt")).is_ok_and(|it| namespaces.insert(it)))
+    {
+        let Ok(Mounts(theirs)) = Mounts::seen_by(&process) else { continue };
+        for (directory, home) in directories.iter().filter_map(|it| Some((it, own.of(it)?))) {
+            let root = home.root.join(directory.strip_prefix(&home.point).unwrap_or(directory));
+            let is_second = |it: &&Mount| {
+                let is_same = it.point == home.point && it.root == home.root;
+                it.device == home.device
+                    && it.root.starts_with(&root)
+                    && !is_same
+                    && !it.point.starts_with(RUN)
+            };
+            if let Some(Mount { point, .. }) = theirs.iter().find(is_second) {
+                let (directory, point, user) =
+                    (directory.display(), point.display(), name_of(&process));
+                return Err(io::Error::other(format!(
+                    "files of {directory} are also mounted at {point}, for {user}: stop that container, or unmount them"
+                )));
+            }
+        }
     }
     Ok(())
 }
@@ -115,6 +157,12 @@ fn watch_disks(volume: &Volume) -> io::Result<Fanotify> {
 }
 
 impl Files {
+    /// Like `check_unused`, while the application runs, so that it is not stopped in vain. Only units tell which processes are its.
+    pub(super) fn check_only_application_uses(&self, directories: &[PathBuf]) -> io::Result<()> {
+        let is_other = |it: &PathBuf| !self.settings.units.is_empty() && !self.is_of_group(it);
+        check_processes(processes().filter(is_other), directories, Holding::Anything)
+    }
+
     /// Watches where the group's units write, while this host runs them. Runs until the future is dropped.
     pub(super) async fn keep_watching_writers(&self) {
         if self.settings.units.is_empty() {
@@ -139,9 +187,7 @@ impl Files {
                 let open = processes()
                     .filter(|it| files.is_of_group(it))
                     .flat_map(|it| open_for_writing(&it));
-                std::collections::BTreeSet::from_iter(open)
-                    .into_iter()
-                    .for_each(|it| files.note_write(&volume, it));
+                BTreeSet::from_iter(open).into_iter().for_each(|it| files.note_write(&volume, it));
                 Ok(())
             });
             // It fails only while the agent stops.

@@ -60,6 +60,8 @@ def moves_keep_everything(lab):
     require(lab.has("west", "! touch /srv/app/new 2>/dev/null"), "the standby's directory takes writes")
     lab.on("east", f"{DEEP}; cd /srv/app; mv projects/alpha invoices/; cp -p two next; mv next two")
     lab.copied("east")
+    lab.on("east", f"{DEEP}; echo later > /srv/app/later")
+    lab.copied("east")
     sent = lab.bytes_to("west")
     lab.on("east", f"{DEEP}; touch -r /srv/app/one /run/time; echo next > /srv/app/one; touch -r /run/time /srv/app/one")
     before = digest(lab, "east", local)
@@ -120,6 +122,7 @@ def sets_come_back(lab):
     lab.copied("west")
     past = max((it for it in lab.sets("past") if it.get("count")), key=lambda it: it["id"])["id"]
     expect(lab.biplane(f"files restore app {past} --only /srv/app/invoices/31"), "1 file(s) are back")
+    expect(lab.biplane(f"files restore app {past} --only /srv/app/invoces", code=1), "nothing to restore at /srv/app/invoces")
     undo = lab.biplane(f"files roll-back app {past}").split()[-1]
     expect_same(before, digest(lab, "west"), "the roll-back is not exact")
     until("the application", lambda: lab.has("west", "test -e /run/runs"))
@@ -150,6 +153,9 @@ def running_application_moves_in(lab):
     expect(lab.files("east", "move-in", code=1), "the files need", "left")
     lab.on("east", "rm /srv/junk; cd /srv/app/many; setsid -f sleep 4321 >/dev/null 2>&1")
     expect(lab.files("east", "move-in", code=1), "sleep", "nothing has moved")
+    container = "unshare --mount sh -c 'mount --bind /srv/app/many /mnt; exec sleep 4321'"
+    lab.on("east", f"pkill -xf 'sleep 4321'; setsid -f {container} >/dev/null 2>&1")
+    expect(lab.files("east", "move-in", code=1), "also mounted at /mnt")
     lab.on("east", "pkill -f '^sleep 4321'")
     until("the application", lambda: lab.has("east", "test -e /run/runs"))
     moving = subprocess.Popen([*lab.enter("east"), lab.binary, "files", "move-in", lab.agent_file("east")], stderr=subprocess.PIPE)
@@ -248,6 +254,33 @@ def large_copy_survives_resets_and_a_full_standby(lab):
     lab.settle("east")
 
 
+def copies_go_on_whatever_the_stream_cannot_carry(lab):
+    """A clone of a file without copy-on-write, a hole over former data, and a copy that arrives and is never synced."""
+    start(lab)
+    lab.on("east", "cd /srv/app; touch db; chattr +C db; head -c 1M /dev/urandom | tee -a db log >/dev/null; fstrim .")
+    until("the image's room", lambda: int(lab.on("east", "du -m /run/biplane-volumes/own-*/*.img").split()[0]) > 300)
+    lab.switch("west")
+    lab.settle("west")
+    lab.on("west", "cd /srv/app; cp --reflink=always db db.bak")
+    lab.copied("west")
+    lab.on("west", "cd /srv/app; : > log; truncate -s 20G log; echo end >> log")
+    lab.copied("west")
+    expect(lab.on("east", "cd /srv/app; cmp db db.bak; tail -c 4 log"), "end")
+
+    # The standby's agent is killed just as `btrfs receive` has ended well.
+    wrapper = '#!/bin/sh\n/usr/bin/btrfs "$@" || exit\n[ "$2" != receive ] || { touch /run/struck; kill -KILL $PPID; }'
+    lab.on("east", f"mount -t tmpfs tmpfs /usr/local/sbin; echo {shlex.quote(wrapper)} | install /dev/stdin /usr/local/sbin/btrfs")
+    lab.on("west", "echo unsynced > /srv/app/late")
+    lab.wait("agent-east")
+    lab.cut_link(7471)
+    lab.on("east", "umount /usr/local/sbin")
+    lab.start_agent("east")
+    time.sleep(3)
+    require(lab.has("east", "test -e /run/struck && ! test -e /srv/app/late"), "a copy counts that was never synced")
+    lab.heal()
+    lab.copied("west")
+
+
 def device_and_hosts_own_btrfs(lab):
     """East names a device, which is formatted only if it is empty. West's directory is on Btrfs."""
     run("truncate", "-s", "300M", lab.dir / "device", lab.dir / "btrfs")
@@ -303,6 +336,7 @@ ALL = {
         running_application_moves_in,
         nothing_is_promised_beyond_the_copy,
         large_copy_survives_resets_and_a_full_standby,
+        copies_go_on_whatever_the_stream_cannot_carry,
         device_and_hosts_own_btrfs,
     )
 }

@@ -17,7 +17,7 @@ const NOTATION: &str = "nothing to run: a diagram or a format";
 const DRIVERS: &str = "tests/it/drivers sets up the real server in this way";
 const KUBERNETES: &str = "run by tests/campaigns/kubernetes/run";
 const STANDBY: &str = "run by tests/campaigns/production/standby.py; the output is not compared";
-const STORES: &str = "tests/campaigns/production does the same with Gitea";
+const FILES: &str = "tests/campaigns/files runs these commands; the output is not compared";
 const ON_CALL: &str = "run by tests/campaigns/production/on_call.py";
 const PACKAGE: &str = "run by tests/campaigns/package/run";
 
@@ -31,11 +31,11 @@ const LISTED: &[(&str, &str, &str)] = &[
     ("databases", "ERROR on west", "sample output, not compared"),
     ("deployment", "ROUND TRIP", "sample output, not compared"),
     ("docs/index", "cargo install", BY_HAND),
-    (
-        "files",
-        "biplane files",
-        "tests/campaigns/files runs these commands; the output is not compared",
-    ),
+    ("files", "files move-in app", FILES),
+    ("files", "files discard app original", FILES),
+    ("files", "files move-out app", FILES),
+    ("files", "files roll-back app", FILES),
+    ("files", "files restore app", FILES),
     ("files", "is a link to", "caused by tests/campaigns/files"),
     ("docs/concepts", "controllers a, b, c", NOTATION),
     (
