@@ -119,7 +119,7 @@ pub enum Command {
     /// Check, maintain, restart, rebuild or rejoin a database
     #[command(subcommand)]
     Database(database::DatabaseCommand),
-    /// Bring back earlier files, or move files into or out of their volume
+    /// Bring back earlier files, or move files into their volume
     #[command(subcommand)]
     Files(files::FilesCommand),
     /// Run a failover drill to the other plane and back

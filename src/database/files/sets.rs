@@ -199,7 +199,7 @@ impl Files {
                 &pool.copy(&copy).join(FILES),
                 Content::Snapshot(copy),
             );
-            set.shown.count = diverged.map_or(burst.map(|it| it.files), |it| it.files);
+            set.shown.count = diverged.map_or_else(|| burst.map(|it| it.files), |it| it.files);
             sets.push(set);
         }
         if volume.inside().is_empty() && !self.status().is_heard() {

@@ -158,6 +158,7 @@ def running_application_moves_in(lab):
     expect(lab.files("east", "move-in", code=1), "also mounted at /mnt")
     lab.on("east", "pkill -f '^sleep 4321'")
     until("the application", lambda: lab.has("east", "test -e /run/runs"))
+    lab.on("east", "echo '[ ! -e /run/slow ] || sleep 9' >> /etc/on-stop; touch /run/slow")
     moving = subprocess.Popen([*lab.enter("east"), lab.binary, "files", "move-in", lab.agent_file("east")], stderr=subprocess.PIPE)
     next(it for it in moving.stderr if b"stopping the application" in it)
     lab.lose_power("east")
@@ -167,9 +168,9 @@ def running_application_moves_in(lab):
     expect_same(before, digest(lab, "east", ["counter"]), "the power loss has changed files")
 
     lab.on("east", "rm -f /srv/stopped-at /srv/started-at")
-    if "already" not in lab.biplane("files move-in app"):
-        counts = until("the application", lambda: lab.on("east", "cat /srv/stopped-at; echo; cat /srv/started-at")).split()
-        require(counts[0] == counts[1], f"the application stopped at {counts[0]}, and went on from {counts[1]}")
+    lab.biplane("files move-in app")
+    counts = until("the application", lambda: lab.on("east", "cat /srv/stopped-at; echo; cat /srv/started-at")).split()
+    require(counts[0] == counts[1], f"the application stopped at {counts[0]}, and went on from {counts[1]}")
     expect_same(before, digest(lab, "east", ["counter"]), "the move has changed files")
     lab.settle("east")
     until("the originals", lambda: len(lab.sets("original")) == 2)

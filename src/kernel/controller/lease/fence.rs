@@ -96,6 +96,11 @@ impl Fencing {
         self.nobody.insert(id, (since, why));
     }
 
+    /// Notes that a switchover needs no operator after all.
+    pub(crate) fn note_progress(&mut self, id: SwitchoverId) {
+        self.nobody.remove(&id);
+    }
+
     /// Returns the switchovers whose group has run on neither plane for long enough to raise an
     /// alarm, with the reason.
     pub(crate) fn long_without_active_plane(

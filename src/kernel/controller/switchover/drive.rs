@@ -248,6 +248,7 @@ impl Driver<'_> {
     /// reason for an alarm.
     fn awaits_last_copy(&mut self, switchover: &Switchover) -> bool {
         if self.cx.ledger.last_copy_is_coming(&switchover.group, &switchover.to) {
+            self.fencing.note_progress(switchover.id);
             return true;
         }
         let copy = self.cx.ledger.copy_time(&switchover.group).filter(|_| switchover.graceful());
