@@ -75,7 +75,7 @@ def scale(lab, count, binary, samples):
         stop, start = (float((lab.dir / "witness" / it).read_text()) for it in ("stop", "start"))
         pauses.append(start - stop)
         active = lab.settle(OTHER[active], seconds=1800)
-        copies.append(lab.group()["database"]["stores"][0]["copy_ms"] / 1000)
+        copies.append(until("the time of a copy", lambda: lab.group()["database"]["stores"][0].get("copy_ms"), 300) / 1000)
     print(
         f"ok     {count} files, {'this build' if has_volume else 'the old release'}: lag {statistics.median(lags):.2f} s "
         f"(at most {max(lags):.2f}); from the stop to the start in a planned move {statistics.median(pauses):.2f} s "
