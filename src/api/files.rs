@@ -41,7 +41,7 @@ pub struct FilesAnswers {
     /// The last question. Absent 30 s after its last answer.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub question: Option<FilesQuestion>,
-    /// What each plane's agent has answered so far.
+    /// The answer of each plane's agent so far.
     pub answers: BTreeMap<PlaneName, FilesAnswer>,
 }
 

@@ -38,10 +38,10 @@ pub(super) enum Backing {
 /// The room for a volume, in bytes.
 #[derive(Clone, Copy, Debug)]
 pub(super) struct Room {
-    /// What its files and snapshots take. On the host's own Btrfs, that includes all else.
+    /// The room that its files and snapshots take. On the host's own Btrfs, that includes all else.
     pub(super) used: u64,
     pub(super) free: u64,
-    /// What an image can still take from the host's disk.
+    /// The room that an image can still take from the host's disk.
     pub(super) spare: u64,
     /// The size of the disk.
     capacity: u64,

@@ -32,7 +32,7 @@ const STEP_BYTES: u64 = 64 << 20;
 /// Linux's limit for one attribute, and for the list of their names.
 const XATTR_BYTES: usize = 64 << 10;
 
-/// Is told of each file, and of the bytes that were written. An error ends the copy.
+/// A callback that gets 0 for each file, and then the bytes that were written. An error ends the copy.
 pub(super) type Progress<'a> = &'a dyn Fn(u64) -> io::Result<()>;
 
 /// Makes one tree equal to another, in several passes. A pass during which nothing writes is exact.
@@ -239,7 +239,7 @@ impl<'a> Mirror<'a> {
         Ok(fs::syncfs(&self.to)?)
     }
 
-    /// Makes the last pass, and then sets the flags that would have stood in the way of another.
+    /// Makes the last pass, and then sets the flags that would have blocked a further pass.
     pub(super) fn finish(&mut self) -> io::Result<()> {
         self.pass()?;
         for (path, flags) in &self.flagged {

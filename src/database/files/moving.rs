@@ -32,6 +32,8 @@ const UNASKED: Size = Size { files: 20_000, bytes: 512 << 20 };
 /// Passes are repeated until one is this short, so that the last is short too.
 const SHORT_PASS: Duration = Duration::from_secs(1);
 const PASSES_MAX: usize = 3;
+/// The record of a store that has made no copy. Version 0.4.0 must be able to read it, if an operator goes back.
+const EMPTY_RECORD: &[u8] = br#"{"history":"","source":null,"paths":{},"fork":null}"#;
 
 #[derive(Clone, Copy, Debug, Default)]
 struct Size {
@@ -184,7 +186,7 @@ impl Files {
     /// Keeps files that have left their volume from moving in again by themselves.
     pub(super) fn note_used(&self) -> io::Result<()> {
         let file = self.directory.join(RSYNC_RECORD);
-        biplane_files::write_through(&file, &file.with_extension("next"), b"{}").about(file)
+        biplane_files::write_through(&file, &file.with_extension("next"), EMPTY_RECORD).about(file)
     }
 
     pub(super) fn move_in(&self, tell: &Tell) -> io::Result<String> {

@@ -72,7 +72,7 @@ impl Owners {
     }
 }
 
-/// The first name stays: the other host may have given the same number to somebody else.
+/// The first name stays: the other host may have given the same number to another user.
 fn learn(known: &mut Names, numbers: &BTreeSet<u32>, name_of: impl Fn(u32) -> Option<String>) {
     for number in numbers {
         if !known.contains_key(number) && known.len() < OWNERS_MAX {

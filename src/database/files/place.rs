@@ -1,4 +1,4 @@
-//! One of the store's directories on this host. The volume is mounted over it. What lies beneath is empty and
+//! One of the store's directories on this host. The volume is mounted over it. The directory beneath is empty and
 //! immutable, so nothing can be written there while the volume is away.
 //!
 //! | in `.biplane`, beneath | content |
@@ -83,7 +83,7 @@ impl Place {
         if !target.is_dir() {
             return refuse("is no directory".to_owned());
         }
-        // Whoever can make a link must not get the agent to cover the directory of another.
+        // A user's link must not get the agent to cover another user's directory.
         let mut links = path.ancestors().filter_map(|it| fs::symlink_metadata(it).ok());
         let is_foreign = links.any(|it| it.is_symlink() && ![0, target.uid()].contains(&it.uid()));
         if is_foreign || is_of_the_host(&real) {

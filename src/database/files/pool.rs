@@ -74,7 +74,7 @@ impl LocalDirectory {
     }
 }
 
-/// What a promotion needs and `btrfs send` leaves out. Paths begin at a snapshot's top.
+/// The facts that a promotion needs and `btrfs send` leaves out. Paths begin at a snapshot's top.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub(super) struct Notes {
     pub(super) owners: Owners,

@@ -28,11 +28,11 @@ const IDLE_FACTOR: u32 = 200;
 const LASTING: Duration = Duration::from_secs(5);
 /// Nothing below these outlasts a boot, or is meant to move.
 const PASSING: [&str; 6] = ["/dev", "/proc", "/run", "/sys", "/var/cache", "/var/log"];
-/// What root owns below these is software or its settings, which each host has.
+/// Root's files below these are software or its settings, which each host has.
 const INSTALLED: [&str; 9] =
     ["/bin", "/boot", "/etc", "/lib", "/lib64", "/nix", "/opt", "/sbin", "/usr"];
 
-/// What a walk of `live` has found. Paths are those that the application sees.
+/// The findings of a walk of `live`. Paths are those that the application sees.
 #[derive(Clone, Debug, Default)]
 pub(super) struct Survey {
     /// The links that leave their directory of the store, by their targets.

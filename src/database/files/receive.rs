@@ -59,7 +59,7 @@ pub(super) struct Slot {
     incoming: tokio::sync::Mutex<Option<Incoming>>,
     /// Makes that connection let go.
     interruptions: watch::Sender<()>,
-    /// What a new connection is told of it.
+    /// Its progress, for the welcome of a new connection.
     partial: Mutex<Option<Partial>>,
     /// The time of the last copy that touched many files.
     burst_at: Mutex<Option<Instant>>,
@@ -456,7 +456,7 @@ impl Files {
         Ok(())
     }
 
-    /// Of many such copies in a row, only the first has a whole state before it.
+    /// Returns whether a copy is the first in a row to touch many files. Only its parent is undamaged.
     fn begins_burst(&self, touched: u64) -> bool {
         let last = std::mem::replace(
             &mut *locked(&self.incoming.burst_at),

@@ -84,7 +84,7 @@ impl Files {
         };
         layout.mount()?;
         let volume = Volume::open(layout, &self.directory)?;
-        // A full volume must still be mounted, or nobody could make room in it.
+        // A full volume must still be mounted, so that an operator can make room in it.
         if let Err(error) = volume.pool.tidy().and_then(|()| volume.change_places(|_| {})) {
             tracing::warn!("cannot clear up in the volume: {error}");
         }
@@ -212,7 +212,7 @@ impl Files {
             .map_or(Ok(false), |it| self.is_unchanged(volume, it))
     }
 
-    /// Makes this host the standby of another history, whose first copy has arrived. What that history lacks is kept.
+    /// Makes this host the standby of another history, whose first copy has arrived. It keeps the writes which that history lacks.
     /// The caller holds `changing`.
     pub(super) fn join_history(
         &self,
