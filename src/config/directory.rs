@@ -112,7 +112,7 @@ impl Directory {
         let parent = file.parent()?;
         let this = match Self::read(parent) {
             Ok(this) => this,
-            Err(error) => return Some(error).filter(|_| !is_empty),
+            Err(error) => return (!is_empty).then_some(error),
         };
         if this.count(Contents::Head) == 0 {
             let above = Self::read(&or_current(parent).join("..")).ok()?;

@@ -1,7 +1,6 @@
 //! The credentials with which an engine connects to the servers of both planes.
 
 use std::path::PathBuf;
-use std::sync::Arc;
 use std::time::{Duration, Instant};
 
 use biplane_files::{TEXT_BYTES, read_text};
@@ -76,7 +75,7 @@ impl Tls {
         if roots.add_parsable_certificates(authorities).0 == 0 {
             return Err(unusable(&self.ca, &"it holds no certificate in PEM format"));
         }
-        let provider = Arc::new(rustls::crypto::ring::default_provider());
+        let provider = biplane_net::identity::provider();
         let builder = ClientConfig::builder_with_provider(provider)
             .with_safe_default_protocol_versions()
             .map_err(|error| unusable(&self.ca, &error))?

@@ -179,7 +179,7 @@ impl GatewayState {
     pub(super) fn try_increment(&self, connections: &AtomicUsize) -> bool {
         let most = self.settings.load().connections;
         let more = |now: usize| (now < most).then_some(now + 1);
-        connections.fetch_update(Ordering::Relaxed, Ordering::Relaxed, more).is_ok()
+        connections.try_update(Ordering::Relaxed, Ordering::Relaxed, more).is_ok()
     }
 
     /// Returns the held groups whose requests have finished on all of their routes, each with the ID of its hold.

@@ -6,7 +6,7 @@ use serde::ser::Error as _;
 use serde::{Deserialize, Deserializer, Serialize, Serializer};
 
 pub fn serialize<T: Serialize, S: Serializer>(value: &T, serializer: S) -> Result<S::Ok, S::Error> {
-    let bytes = postcard::to_stdvec(value).map_err(S::Error::custom)?;
+    let bytes = postcard::to_vec(value).map_err(S::Error::custom)?;
     serializer.serialize_str(&hex::encode(bytes))
 }
 

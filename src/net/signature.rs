@@ -1,6 +1,6 @@
 //! The signature of the webhooks that Biplane calls for alarms and for drivers.
 
-use hmac::{Hmac, Mac as _};
+use hmac::{Hmac, KeyInit as _, Mac as _};
 use sha2::Sha256;
 
 /// Returns `t=SECONDS,v1=HEX`, with HMAC-SHA-256 over `SECONDS.BODY`. Neither part can be altered,

@@ -17,7 +17,7 @@ fn notify(state: NotifyState<'_>) {
 }
 
 fn notify_all(states: &[NotifyState<'_>]) {
-    if let Err(error) = sd_notify::notify(false, states) {
+    if let Err(error) = sd_notify::notify(states) {
         tracing::debug!(%error, "cannot notify the service manager");
     }
 }
@@ -57,9 +57,7 @@ pub(super) fn alive() {
 
 /// Returns the interval for keep-alives, or `None` if the service has no watchdog.
 pub(super) fn watched_every() -> Option<Duration> {
-    let mut micros = 0;
-    let watched = sd_notify::watchdog_enabled(false, &mut micros);
-    watched.then(|| Duration::from_micros(micros / 4).max(Duration::from_millis(10)))
+    sd_notify::watchdog_enabled().map(|it| (it / 4).max(Duration::from_millis(10)))
 }
 
 /// Sends keep-alives as long as the kernel responds, at least twice per watchdog timeout.

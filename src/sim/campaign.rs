@@ -139,7 +139,7 @@ pub fn spread<T: Send>(
         for _ in 0..jobs.max(1) {
             scope.spawn(|| {
                 while go_on() {
-                    let nth = next.fetch_update(Ordering::Relaxed, Ordering::Relaxed, |nth| {
+                    let nth = next.try_update(Ordering::Relaxed, Ordering::Relaxed, |nth| {
                         (nth <= last && nth < u64::MAX).then(|| nth + 1)
                     });
                     let Ok(nth) = nth else { return };

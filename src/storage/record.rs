@@ -15,7 +15,7 @@ const SUM: usize = 8;
 pub(super) fn encode<T: Serialize>(record: &T) -> Result<Vec<u8>, StoreError> {
     let mut bytes = vec![FORMAT];
     bytes.extend([0; SUM]);
-    let mut bytes = postcard::to_extend(record, bytes)
+    postcard::to_extend(record, &mut bytes)
         .map_err(|error| StoreError::Failed(format!("a record cannot be written: {error}")))?;
     let sum = checksum(&bytes[1 + SUM..]);
     bytes[1..=SUM].copy_from_slice(&sum);

@@ -5,7 +5,7 @@ use std::io;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
 use biplane_model::bits::next_splitmix;
-use redb::StorageBackend;
+use redb::{BackendError, StorageBackend};
 
 /// Size of a simulated sector, in bytes. A crash tears writes only at sector boundaries.
 const SECTOR: usize = 512;
@@ -216,23 +216,23 @@ fn place(offset: u64) -> io::Result<usize> {
 }
 
 impl StorageBackend for SimDisk {
-    fn len(&self) -> io::Result<u64> {
+    fn len(&self) -> Result<u64, BackendError> {
         Ok(self.platter().live.len() as u64)
     }
 
-    fn read(&self, offset: u64, out: &mut [u8]) -> io::Result<()> {
+    fn read(&self, offset: u64, out: &mut [u8]) -> Result<(), BackendError> {
         let mut platter = self.platter();
         let failed_reads = platter.failed_reads;
         if platter.happens(failed_reads) {
-            return Err(io::Error::other("simulated failure of a read"));
+            return Err(io::Error::other("simulated failure of a read").into());
         }
         let at = place(offset)?;
         let found = platter.live.get(at..at + out.len());
-        out.copy_from_slice(found.ok_or(io::ErrorKind::UnexpectedEof)?);
+        out.copy_from_slice(found.ok_or_else(|| io::Error::from(io::ErrorKind::UnexpectedEof))?);
         Ok(())
     }
 
-    fn set_len(&self, len: u64) -> io::Result<()> {
+    fn set_len(&self, len: u64) -> Result<(), BackendError> {
         let mut platter = self.platter();
         platter.operate()?;
         let len = place(len)?;
@@ -241,13 +241,13 @@ impl StorageBackend for SimDisk {
         Ok(())
     }
 
-    fn sync_data(&self) -> io::Result<()> {
+    fn sync_data(&self) -> Result<(), BackendError> {
         let mut platter = self.platter();
         platter.operate()?;
         let faults = platter.faults;
         if platter.happens(faults.failed_syncs) {
             platter.counts.failed_syncs += 1;
-            return Err(io::Error::other("simulated failure of a sync"));
+            return Err(io::Error::other("simulated failure of a sync").into());
         }
         if platter.happens(faults.lying_syncs) {
             platter.counts.lying_syncs += 1;
@@ -264,12 +264,12 @@ impl StorageBackend for SimDisk {
         Ok(())
     }
 
-    fn write(&self, offset: u64, data: &[u8]) -> io::Result<()> {
+    fn write(&self, offset: u64, data: &[u8]) -> Result<(), BackendError> {
         let mut platter = self.platter();
         platter.operate()?;
         let faults = platter.faults;
         if platter.happens(faults.failed_writes) {
-            return Err(io::Error::other("simulated failure of a write"));
+            return Err(io::Error::other("simulated failure of a write").into());
         }
         let at = place(offset)?;
         overwrite(&mut platter.live, at, data);

@@ -14,22 +14,20 @@ cache=${BIPLANE_CACHE:-/var/cache/biplane-tests}/dependencies
 
 # copy FROM TO
 copy() {
-    mkdir -p "$2"/ci/{.fingerprint,build,deps}
-    (cd "$1/ci" && find .fingerprint build deps -mindepth 1 -maxdepth 1 ! -name '*biplane*' \( -type d -o -name '*.*' \) -print0) |
-        tar -C "$1/ci" --null --files-from - --format posix -c | tar -C "$2/ci" -x
+    mkdir -p "$2/ci"
+    tar -C "$1/ci" --anchored --exclude 'build/biplane*' --format posix -c build | tar -C "$2/ci" -x
 }
 
-# Lists the hashes of those builds of Biplane's own crates that are valid in any checkout. The others contain the path of this one, or
+# Lists the directories of those builds of Biplane's own crates that are valid in any checkout. The others contain the path of this one, or
 # read a file outside their crate, which cargo remembers by its absolute path.
 movable_builds() {
-    grep -LE '^# env-dep:(CLIPPY|[^=]*=/)|/\.\./' "$target"/ci/deps/biplane_*.d | sed 's/.*-\(.*\)\.d$/\1/'
+    (cd "$target/ci" && grep -LE '^# env-dep:(CLIPPY|[^=]*=/)|/\.\./' build/biplane-*/*/out/biplane_*.d) | sed 's|/out/.*||'
 }
 
 save_own_crates() {
     local builds
     builds=$(movable_builds) || return 0
-    (cd "$target/ci" && find .fingerprint deps -mindepth 1 -maxdepth 1) | grep -F "$builds" |
-        tar -C "$target/ci" --files-from - --format posix -c -f "$cache/own.tar"
+    tar -C "$target/ci" --files-from - --format posix -c -f "$cache/own.tar" <<<"$builds"
     cp -a src "$cache/src"
 }
 

@@ -67,7 +67,7 @@ build() {
     ((level < ALL)) || tests/support/dependencies.sh restore || return 1
     mkdir -p "$BIPLANE_PROGRAMS"
     cargo "$@" "${cargo_options[@]}" --message-format json-render-diagnostics |
-        sed -n 's|.*"executable":"\([^"]*/deps/[^"]*\)".*|\1|p' |
+        sed -n 's|.*"executable":"\([^"]*/out/[^"]*\)".*|\1|p' |
         while IFS= read -r program; do
             name=${program##*/}
             ln -sf "$program" "$BIPLANE_PROGRAMS/${name%-*}" || exit 1
@@ -172,6 +172,11 @@ upgrade_from() {
     tests/campaign upgrade "$2" "$(tests/campaigns/upgrade/build-released "$1")" "$biplane"
 }
 
+# Only 0.4.0 copies files with rsync.
+upgrade_files() {
+    tests/campaign files upgrade --old "$(tests/campaigns/upgrade/build-released 18fb335a)" --binary "$biplane"
+}
+
 # finds MUTANT FINDING COMMAND…: passes if a campaign fails, with this finding, when every process has the planted fault.
 finds() {
     local output
@@ -251,6 +256,7 @@ part mysql $ALL timed 'build tools' tests/campaign databases quick --engine mysq
 part patroni $ALL alone 'build tools' tests/campaign databases quick --engine patroni-pairs --seed 1 --binary "$biplane"
 part all-patroni $CAMPAIGNS alone 'build tools' tests/campaign databases scenarios --one-lab --engine patroni-pairs --binary "$biplane"
 part upgrade $ALL timed 'build-released tools' upgrade_from $last_release quick
+part files-upgrade $ALL timed 'build-released tools' upgrade_files
 
 # Each campaign that CI runs must fail when the kernel has a fault of the kind that it looks for.
 part planted-chaos $CAMPAIGNS timed 'build-campaigns tools' finds M12 'no order fits' tests/campaign chaos 2 40

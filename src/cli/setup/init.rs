@@ -137,7 +137,7 @@ pub(crate) fn init_with_tokens(
         "# NAME ROLE SHA256 [groups=A,B] [until=YYYY-MM-DD]; `biplane token create` creates more, without this file\n\
          admin admin {admin}\ngateway gateway {gateway}\n{more_tokens}"
     );
-    let births = options.entropy[64..].chunks_exact(16);
+    let (births, _) = options.entropy[64..].as_chunks::<16>();
     for (controller, birth) in options.members.iter().zip(births) {
         let birth = birth_token(birth, checked.cluster.members.keys().copied());
         let tokens = if controller.api.is_some() { &tokens } else { NO_TOKENS };

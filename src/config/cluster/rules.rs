@@ -24,7 +24,7 @@ pub(super) fn read(
     for (name, section) in named_sections(top, "rules", RuleName::new) {
         let rule = read_rule(&section, planes, groups);
         section.finish();
-        places.insert(name.value.clone(), section.place.clone());
+        places.insert(name.value.clone(), section.place);
         all.extend(rule.map(|rule| (name.value, rule)));
     }
     if u64::try_from(places.len()).is_ok_and(|count| count > limits::RULES.max) {

@@ -136,7 +136,7 @@ fn upstream_takes_a_list_and_each_server_needs_a_check() {
     for (list, expected) in
         [("", "has 0 servers"), ("'a:1', 'a:1'", "twice"), ("'a:1', 'b'", "HOST:PORT")]
     {
-        let faults = check(&file(&[WEB], &route(list))).unwrap_err().to_string();
+        let faults = check(&file(&[WEB], &route(list))).unwrap_err();
         assert!(faults.contains(expected), "{faults}");
     }
 }

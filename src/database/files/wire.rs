@@ -160,8 +160,7 @@ impl Key {
             rcgen::CertificateParams::new([NAME.to_owned()])?.self_signed(&pair)?.der().clone();
         let mut roots = RootCertStore::empty();
         roots.add(certificate.clone())?;
-        let (roots, provider) =
-            (Arc::new(roots), Arc::new(rustls::crypto::ring::default_provider()));
+        let (roots, provider) = (Arc::new(roots), biplane_net::identity::provider());
         let versions = [&rustls::version::TLS13];
         let verifier =
             WebPkiClientVerifier::builder_with_provider(Arc::clone(&roots), Arc::clone(&provider))

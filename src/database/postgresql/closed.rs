@@ -35,7 +35,7 @@ fn set_line(path: &Path, line: &str, is_wanted: bool) -> Result<()> {
     let mut new: Vec<u8> = lines().filter(|it| !is_it(it)).flatten().copied().collect();
     if is_wanted {
         new.extend(new.last().filter(|byte| **byte != b'\n').map(|_| b'\n'));
-        new.extend(line.bytes().chain([b'\n']));
+        new.extend(line.bytes().chain(*b"\n"));
     }
     let metadata = path.metadata().map_err(files::cannot("read", path))?;
     let owner = Owner { uid: metadata.uid(), gid: metadata.gid() };

@@ -131,7 +131,7 @@ impl Server {
     /// Ends the processes with one of `names`, and waits until they are gone.
     pub(super) async fn end_processes(&self, names: &[&str]) -> Result<()> {
         let began = Instant::now();
-        let mut signal = Some(Signal::QUIT).filter(|_| names == SERVER);
+        let mut signal = (names == SERVER).then_some(Signal::QUIT);
         let mut late = false;
         loop {
             let processes = self.processes(names)?;

@@ -172,12 +172,12 @@ fn issued(field: impl Fn(&str) -> Option<String>, token: &str) -> Result<Issued,
     let expires: jiff::Timestamp = text.parse().map_err(|_| {
         Failure::Denied("its Expiration is not a time like 2030-01-31T12:00:00Z".to_owned())
     })?;
-    if SystemTime::from(expires) <= SystemTime::now() {
+    let Some(ends) = SystemTime::try_from(expires).ok().filter(|it| *it > SystemTime::now()) else {
         return Err(Failure::Unknown(format!(
             "they expired at {expires}: check this host's clock, and the issuer's cache"
         )));
-    }
-    Ok(Issued { credentials, expires: Some(expires.into()) })
+    };
+    Ok(Issued { credentials, expires: Some(ends) })
 }
 
 #[cfg(test)]

@@ -110,5 +110,5 @@ fn new_request_id() -> HeaderValue {
     });
     let number = COUNTER.fetch_add(1, Ordering::Relaxed);
     let digest = Sha256::new_with_prefix(*SEED).chain_update(number.to_be_bytes()).finalize();
-    HeaderValue::try_from(format!("{digest:.32x}")).expect("hexadecimal digits are a valid value")
+    HeaderValue::try_from(hex::encode(&digest[..16])).expect("hexadecimal digits are a valid value")
 }

@@ -85,6 +85,7 @@ impl Connection {
     }
 
     /// Sends a request. The future yields the head of the response.
+    #[expect(clippy::result_large_err, reason = "hyper hands back a request that it has not sent")]
     pub(super) fn send(
         &mut self,
         request: Request<RequestBody>,

@@ -66,8 +66,10 @@ impl Tls {
     /// # Errors
     /// Fails if a file cannot be used.
     pub fn read(mode: &HttpMode) -> Result<Self, TlsError> {
-        let mut digest =
-            Sha256::new_with_prefix(format!("{:?} {}", mode.acme_files, mode.http1_only));
+        let mut digest = digest_io::IoWrapper(Sha256::new_with_prefix(format!(
+            "{:?} {}",
+            mode.acme_files, mode.http1_only
+        )));
         for path in mode.files().chain(mode.acme_files.iter().map(PathBuf::as_path)) {
             // A file that cannot be read is reported below.
             let file = std::fs::File::open(path).map(|file| file.take(limits::TLS_FILE_BYTES));
@@ -94,7 +96,7 @@ impl Tls {
                 read.clone().map_err(|why| TlsError::Authority { route: route.clone(), why });
             planes.insert(route.clone(), read?);
         }
-        Ok(Self { clients, planes, listed, digest: digest.finalize().into() })
+        Ok(Self { clients, planes, listed, digest: digest.0.finalize().into() })
     }
 
     fn chains(&self) -> &[ServedChain] {

@@ -102,7 +102,7 @@ fn signature_is_hmac_sha_256() {
     let known = "t=0,v1=";
     assert!(signature(b"Jefe", 0, b"what do ya want for nothing?").starts_with(known));
     use hmac::Mac as _;
-    let mut mac = hmac::Hmac::<sha2::Sha256>::new_from_slice(b"Jefe").unwrap();
+    let mut mac = <hmac::Hmac<sha2::Sha256> as hmac::KeyInit>::new_from_slice(b"Jefe").unwrap();
     mac.update(b"0.what do ya want for nothing?");
     let hex: String = mac.finalize().into_bytes().iter().map(|b| format!("{b:02x}")).collect();
     assert_eq!(signature(b"Jefe", 0, b"what do ya want for nothing?"), format!("t=0,v1={hex}"));

@@ -302,7 +302,7 @@ impl<S: AsyncRead + Unpin> ResponseReader<S> {
 
     /// Consumes the CRLF or bare LF after a chunk.
     async fn ends_chunk(&mut self) -> Result<(), ProbeFault> {
-        for due in [b'\r', b'\n'] {
+        for due in *b"\r\n" {
             if !self.has_more().await? {
                 return Err(broke_off());
             }

@@ -16,7 +16,7 @@ use super::verify::AnyCertificate;
 /// # Errors
 /// Says why a user's client would fail.
 pub async fn public_handshake(stream: TcpStream, name: &str) -> Result<Issuer, String> {
-    let provider = Arc::new(rustls::crypto::ring::default_provider());
+    let provider = biplane_net::identity::provider();
     // The chain is judged afterwards, because an unknown issuer must not hide a wrong name.
     let verifier = Arc::new(AnyCertificate::new(&provider));
     let builder =

@@ -331,7 +331,7 @@ fn tls_acceptor(wanted: CertificateParams, protocol: &[u8]) -> (TlsAcceptor, Roo
     let own = wanted.self_signed(&pair).expect("a certificate");
     let certificate: CertificateDer<'static> = own.der().clone();
     let key = PrivateKeyDer::try_from(pair.serialize_der()).expect("a key");
-    let provider = Arc::new(rustls::crypto::ring::default_provider());
+    let provider = biplane_net::identity::provider();
     let mut config = rustls::ServerConfig::builder_with_provider(provider)
         .with_safe_default_protocol_versions()
         .expect("versions")

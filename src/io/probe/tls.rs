@@ -6,7 +6,6 @@ use std::sync::{Arc, Mutex, PoisonError};
 use biplane_model::{Endpoint, ProbeFault};
 use biplane_net::identity::SYSTEM_ROOTS;
 use rustls::client::danger::ServerCertVerifier;
-use rustls::crypto::ring;
 use rustls::pki_types::ServerName;
 use rustls::{ClientConfig, RootCertStore};
 use tokio::net::TcpStream;
@@ -104,7 +103,7 @@ impl Tls {
     }
 
     fn make(&self, trust: &Trust, protocol: Protocol) -> Result<Arc<ClientConfig>, String> {
-        let provider = Arc::new(ring::default_provider());
+        let provider = biplane_net::identity::provider();
         let versions = ClientConfig::builder_with_provider(Arc::clone(&provider))
             .with_safe_default_protocol_versions()
             .map_err(|error| error.to_string())?;

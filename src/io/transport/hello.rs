@@ -176,7 +176,7 @@ impl Hello {
 /// Encodes a hello or a reply.
 pub(super) fn encode(record: &impl Serialize) -> Vec<u8> {
     let mut bytes = MAGIC.to_vec();
-    bytes.extend(postcard::to_stdvec(record).expect("plain records of numbers and strings encode"));
+    bytes.extend(postcard::to_vec(record).expect("plain records of numbers and strings encode"));
     bytes
 }
 

@@ -190,7 +190,7 @@ pub(super) fn encode(message: &pb::Message) -> Bytes {
     let state = snapshot.as_ref().map_or(0, |snapshot| snapshot.data.len());
     let mut bytes = Vec::with_capacity(2 * HEAD_ROOM + payload + state);
     bytes.push(FORMAT);
-    let bytes = postcard::to_extend(&frame, bytes)
+    postcard::to_extend(&frame, &mut bytes)
         .expect("frames hold numbers and bytes of known length: postcard takes them all");
     Bytes::from(bytes)
 }

@@ -27,12 +27,12 @@ impl OutputDigest {
 
     fn bytes(&mut self, bytes: &[u8]) {
         self.word(bytes.len() as u64);
-        let mut chunks = bytes.chunks_exact(8);
-        for chunk in &mut chunks {
-            self.word(u64::from_le_bytes(chunk.try_into().unwrap_or_default()));
+        let (chunks, rest) = bytes.as_chunks();
+        for chunk in chunks {
+            self.word(u64::from_le_bytes(*chunk));
         }
         let mut last = [0; 8];
-        for (to, from) in last.iter_mut().zip(chunks.remainder()) {
+        for (to, from) in last.iter_mut().zip(rest) {
             *to = *from;
         }
         self.word(u64::from_le_bytes(last));

@@ -204,7 +204,7 @@ const FRAME_CAPACITY: usize = 64;
 fn encode_frame(message: &impl Serialize, room: usize) -> Bytes {
     let mut bytes = Vec::with_capacity(room);
     bytes.push(FORMAT);
-    let bytes = postcard::to_extend(message, bytes)
+    postcard::to_extend(message, &mut bytes)
         .expect("frames hold numbers, text and lists of known length: postcard takes them all");
     Bytes::from(bytes)
 }

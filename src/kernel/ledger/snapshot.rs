@@ -85,9 +85,9 @@ impl Ledger {
     /// Returns the SHA-256 of [`Self::to_bytes`] in hex. It is equal on all nodes at the same
     /// index.
     pub fn digest(&self) -> String {
-        let mut sum = Sha256::new();
+        let mut sum = digest_io::IoWrapper(Sha256::new());
         write_json(self, &mut sum);
-        hex::encode(sum.finalize())
+        hex::encode(sum.0.finalize())
     }
 
     /// Deserializes a ledger that is a field of another structure, and rebuilds its derived fields.

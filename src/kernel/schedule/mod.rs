@@ -104,7 +104,7 @@ impl Schedule {
     pub fn next(&self, after: WallTime) -> Option<WallTime> {
         let now = Timestamp::from_millisecond(i64::try_from(after.0).ok()?).ok()?;
         // A skipped time of the previous day may have moved past `after`.
-        let first = now.to_zoned(self.zone.clone()).date().yesterday().ok()?;
+        let first = now.to_zoned_datetime(self.zone.clone()).date().yesterday().ok()?;
         first.series(1.day()).take(DAYS_AHEAD).filter(|day| self.cron.falls_on(*day)).find_map(
             |day| {
                 let times =
@@ -115,14 +115,14 @@ impl Schedule {
     }
 
     fn moment(&self, day: Date, hour: i8, minute: i8) -> Option<WallTime> {
-        let zoned = day.at(hour, minute, 0, 0).to_zoned(self.zone.clone()).ok()?;
+        let zoned = day.at(hour, minute, 0, 0).to_zoned_datetime(self.zone.clone()).ok()?;
         u64::try_from(zoned.timestamp().as_millisecond()).ok().map(WallTime)
     }
 
     /// Returns why `only` or `except` rules out this time, or `None` if it is allowed.
     pub fn barred(&self, at: WallTime) -> Option<Reason> {
         let local = Timestamp::from_millisecond(i64::try_from(at.0).ok()?).ok()?;
-        let local = local.to_zoned(self.zone.clone()).datetime();
+        let local = local.to_zoned_datetime(self.zone.clone()).datetime();
         let within = |window: &&(DateTime, DateTime)| (window.0..window.1).contains(&local);
         if let Some((from, to)) = self.except.iter().find(within) {
             return Some(reasons::schedule_excepted(&short(*from), &short(*to)));
@@ -134,7 +134,7 @@ impl Schedule {
     /// Formats a time in the schedule's time zone.
     pub fn local(&self, at: WallTime) -> String {
         let zoned = i64::try_from(at.0).ok().and_then(|ms| Timestamp::from_millisecond(ms).ok());
-        let zoned = zoned.map(|at| at.to_zoned(self.zone.clone()));
+        let zoned = zoned.map(|at| at.to_zoned_datetime(self.zone.clone()));
         zoned.map_or_else(|| at.to_string(), |at| at.strftime("%a %Y-%m-%d %H:%M %Z").to_string())
     }
 }

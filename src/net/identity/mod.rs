@@ -42,7 +42,7 @@ pub use system::SYSTEM_ROOTS;
 pub use system::check_ssl_cert_file;
 pub use tls::{
     ALPN, ApiTls, MemberTls, TlsFiles, api_client_tls, certified_client_tls, key_is_exposed,
-    member_tls, peer_client, peer_member, peer_observer, read_secret, read_token,
+    member_tls, peer_client, peer_member, peer_observer, provider, read_secret, read_token,
     trusting_client_tls, webhook_tls,
 };
 pub use token::{TokenEntry, TokenError, TokenFileError, Tokens, new_token, token_hash};

@@ -60,7 +60,12 @@ fn tls(error: impl std::fmt::Display) -> IdentityError {
 
 type Own = (Vec<CertificateDer<'static>>, PrivateKeyDer<'static>);
 
-pub(super) fn provider() -> Arc<rustls::crypto::CryptoProvider> {
+/// Returns the algorithms of every TLS connection.
+#[expect(
+    deprecated,
+    reason = "`ring` has no post-quantum key exchange, and is as safe as before otherwise"
+)]
+pub fn provider() -> Arc<rustls::crypto::CryptoProvider> {
     Arc::new(rustls::crypto::ring::default_provider())
 }
 

@@ -82,10 +82,10 @@ impl Resumed {
             self.begin(number, first);
             return Ok(());
         };
-        let again = postcard::to_stdvec(input).and_then(|bytes| postcard::from_bytes(&bytes));
-        let input: Input = again.map_err(|error| {
-            format!("input {number} cannot be written down and read back: {error}")
-        })?;
+        let bytes = postcard::to_vec(input)
+            .map_err(|error| format!("input {number} cannot be written down: {error}"))?;
+        let input: Input = postcard::from_bytes_exact(&bytes)
+            .map_err(|error| format!("input {number} cannot be read back: {error}"))?;
         copy.handle(now, input.clone());
         let mut same = Digest::default();
         let mut gave = Vec::new();

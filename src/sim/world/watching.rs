@@ -387,13 +387,12 @@ impl Watch {
         }
         self.reported = Some((version, observers.clone()));
         for service in cluster.services.keys() {
-            for plane in 0..2 {
+            for (plane, settings) in cluster.planes.iter().enumerate() {
                 let key = (service.clone(), plane);
                 if view.ledger.verdict(service, plane, Evidence::Reports) != Verdict::Down {
                     self.down.remove(&key);
                 } else if self.down.insert(key) {
-                    let plane = cluster.planes[plane].name.clone();
-                    self.mark(at, Mark::Down(service.clone(), plane));
+                    self.mark(at, Mark::Down(service.clone(), settings.name.clone()));
                 }
             }
         }

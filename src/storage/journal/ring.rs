@@ -102,7 +102,7 @@ impl Ring {
 
     /// Appends turns to the current segment.
     pub fn append(&mut self, turns: &Turns) -> Result<(), RingError> {
-        let content = postcard::to_stdvec(turns).map_err(io::Error::other)?;
+        let content = postcard::to_vec(turns).map_err(io::Error::other)?;
         let bytes = block::pack(Kind::Turns, &content);
         let most = self.limit / limits::SEGMENT_PART;
         if self.current.as_ref().is_some_and(|c| c.bytes + bytes.len() as u64 > most) {

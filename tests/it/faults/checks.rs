@@ -68,7 +68,7 @@ fn tls_proxy_of(name: &'static str) -> SocketAddr {
     let own = rcgen::CertificateParams::new(vec![name.to_owned()]).unwrap();
     let own = own.self_signed(&pair).unwrap().der().clone();
     let key = rustls::pki_types::PrivateKeyDer::try_from(pair.serialize_der()).unwrap();
-    let provider = Arc::new(rustls::crypto::ring::default_provider());
+    let provider = biplane_net::identity::provider();
     let config = rustls::ServerConfig::builder_with_provider(provider)
         .with_safe_default_protocol_versions()
         .unwrap()

@@ -26,7 +26,7 @@ fn stolen(world: &World) -> Arc<ClientConfig> {
 /// Builds a hello message from its individual fields, so that each can be falsified.
 fn hello(min: u16, max: u16, cluster: &str, member: u64, lane: u8) -> Vec<u8> {
     let mut bytes = b"BPLM".to_vec();
-    bytes.extend(postcard::to_stdvec(&(min, max, cluster, member, lane)).unwrap());
+    bytes.extend(postcard::to_vec(&(min, max, cluster, member, lane)).unwrap());
     bytes
 }
 

@@ -61,7 +61,7 @@ async fn relay(
                 return Ok(());
             }
             let spend = |left: usize| (left > 0).then(|| left.saturating_sub(length));
-            while budget.fetch_update(Ordering::SeqCst, Ordering::SeqCst, spend).is_err() {
+            while budget.try_update(Ordering::SeqCst, Ordering::SeqCst, spend).is_err() {
                 tokio::time::sleep(Duration::from_millis(10)).await;
             }
             to_client.write_all(&buffer[..length]).await?;

@@ -132,7 +132,7 @@ async fn client_gets_the_certificate_of_a_name_whose_key_it_can_verify() {
     let site = Site::start_with(|it, _| it.certificates = certificates.to_vec()).await;
     let schemes = [SignatureScheme::ECDSA_NISTP256_SHA256, SignatureScheme::ED25519];
     for (files, scheme) in certificates.iter().zip(schemes) {
-        let mut provider = rustls::crypto::ring::default_provider();
+        let mut provider = Arc::unwrap_or_clone(biplane_net::identity::provider());
         let known = &mut provider.signature_verification_algorithms.mapping;
         *known = known.chunks(1).find(|it| it[0].0 == scheme).expect("ring has it");
         let mut roots = rustls::RootCertStore::empty();

@@ -256,7 +256,7 @@ fn authority(name: &str) -> rcgen::CertifiedIssuer<'static, rcgen::KeyPair> {
 /// Starts a TLS server that presents this certificate.
 pub(super) async fn serve(chain: CertificateDer<'static>, key: rcgen::KeyPair) -> SocketAddr {
     let key = PrivateKeyDer::try_from(key.serialize_der()).expect("a key");
-    let provider = Arc::new(rustls::crypto::ring::default_provider());
+    let provider = biplane_net::identity::provider();
     let config = rustls::ServerConfig::builder_with_provider(provider)
         .with_safe_default_protocol_versions()
         .expect("versions")

@@ -57,7 +57,7 @@ fn forecast_holds_in_about_95_percent_of_hours() {
         room.observe(hour * HOUR, rate);
     }
     assert!((930..=975).contains(&held), "{held}");
-    assert!(postcard::to_stdvec(&room).unwrap().len() < 672 * 3 + 20);
+    assert!(postcard::to_vec(&room).unwrap().len() < 672 * 3 + 20);
 }
 
 #[test]

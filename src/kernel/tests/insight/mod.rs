@@ -72,8 +72,7 @@ impl Shop {
                 let failures = (0..30)
                     .filter(|_| failing > 0 && self.dice.below(1_000) < failing)
                     .count() as u64;
-                let median_us =
-                    Some(millis * (950 + self.dice.below(100))).filter(|_| failures < 30);
+                let median_us = (failures < 30).then_some(millis * (950 + self.dice.below(100)));
                 Reading { median_us, answers: 30 - failures, failures }
             };
             let readings = [0, 1, 2].map(|service| [reading(service, 0), reading(service, 1)]);

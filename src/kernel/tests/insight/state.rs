@@ -68,7 +68,7 @@ fn comparison_is_symmetric_in_the_planes_and_its_state_round_trips() {
             named += u32::from(plane.is_some());
         }
         assert_eq!(
-            postcard::from_bytes::<Comparison>(&postcard::to_stdvec(&one).unwrap()).unwrap(),
+            postcard::from_bytes::<Comparison>(&postcard::to_vec(&one).unwrap()).unwrap(),
             one
         );
     }

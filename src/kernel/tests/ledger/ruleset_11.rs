@@ -43,7 +43,7 @@ fn golden_log_of_ruleset_11_ends_in_its_golden_snapshot() {
     let mut log = |book: &mut TestLedger, command| {
         let entry = book.entry(vec![command]);
         book.ledger.apply(book.ledger.index() + 1, 1, &entry);
-        written.extend(entry.into_iter().chain([b'\n']));
+        written.extend(entry.into_iter().chain(*b"\n"));
     };
     log(&mut book, Command::Raise { ruleset: 11 });
     log(&mut book, Command::Configure(Box::new(comparing())));

@@ -11,7 +11,7 @@ use super::*;
 fn append(book: &mut TestLedger, written: &mut Vec<u8>, command: Command) {
     let entry = book.entry(vec![command]);
     book.ledger.apply(book.ledger.index() + 1, 1, &entry);
-    written.extend(entry.into_iter().chain([b'\n']));
+    written.extend(entry.into_iter().chain(*b"\n"));
 }
 
 fn rewind_by_a_day(book: &TestLedger) -> Command {

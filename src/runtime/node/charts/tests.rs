@@ -167,8 +167,8 @@ fn malformed_frames_and_counts_without_a_sender_are_ignored() {
     let relay = |it: &mut Recording, frame: Vec<u8>| {
         it.history.add(Sample::Relayed { at: it.moment(), from: MemberId(2), frame: frame.into() });
     };
-    let sender = || postcard::to_stdvec(&(1_u8, 4_u8, "one", 1_u64, 0_u8, 0_u8)).unwrap();
-    let counted = |count| postcard::to_stdvec(&(1_u8, 15_u8, "one", counts("shop", 1, count)));
+    let sender = || postcard::to_vec(&(1_u8, 4_u8, "one", 1_u64, 0_u8, 0_u8)).unwrap();
+    let counted = |count| postcard::to_vec(&(1_u8, 15_u8, "one", counts("shop", 1, count)));
     for frame in [sender(), vec![1, 4], vec![1, 15, 255], counted(50).unwrap()] {
         relay(it.at(0), frame);
     }
