@@ -42,6 +42,9 @@ pub struct ProcessReport {
     /// The `awaited_by` of the order under which the processes have this state.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub answers: Option<u64>,
+    /// Whether users are to wait, because a store stops the processes to replace their files. Since ruleset 15.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub holds_users: bool,
     /// The agent's time limit for a start, in milliseconds.
     pub start_within_ms: u64,
     /// The agent's time limit for a planned stop, in milliseconds.

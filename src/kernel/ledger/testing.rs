@@ -25,6 +25,10 @@ pub fn database_entry(ledger: &Ledger, group: &GroupName) -> Option<DatabaseEntr
     ledger.database_entry(group)
 }
 
+pub fn hold_for_pause(ledger: &Ledger, group: &GroupName) -> Option<biplane_model::UserHold> {
+    ledger.hold_for_pause(group)
+}
+
 pub fn planes_down(ledger: &Ledger, group: &GroupName) -> Vec<PlaneName> {
     ledger.planes_down(group)
 }

@@ -8,6 +8,7 @@ use async_trait::async_trait;
 use biplane_database::EngineSettings;
 use biplane_database::files::{self, Application};
 use biplane_io::agent::DatabaseFiles;
+use biplane_kernel::controller::limits;
 use biplane_kernel::lease::{Agent, AgentInput, ProcessState};
 use biplane_model::{FilesAnswer, FilesRequest, GroupName, ServiceName};
 use tokio::sync::mpsc;
@@ -82,8 +83,8 @@ impl Pauser {
         Self { group, machine, inputs, end, marker, askers: Mutex::default() }
     }
 
-    fn set(&self, is_paused: bool) {
-        locked(&self.machine).pause_processes(&self.group, is_paused);
+    fn tell(&self, change: impl FnOnce(&mut Agent, &GroupName)) {
+        change(&mut locked(&self.machine), &self.group);
         // A full queue wakes the state machine as well.
         let _ = self.inputs.try_send(AgentInput::TimePassed);
     }
@@ -95,7 +96,9 @@ impl Application for Pauser {
         *locked(&self.askers) += 1;
         std::fs::write(&self.marker, "")
             .map_err(|error| format!("cannot write {}: {error}", self.marker.display()))?;
-        self.set(true);
+        self.tell(Agent::announce_pause);
+        sleep(limits::REQUESTS_FINISH).await;
+        self.tell(|machine, group| machine.pause_processes(group, true));
         loop {
             let state = locked(&self.machine).state_of_processes(&self.group);
             match state {
@@ -113,7 +116,7 @@ impl Application for Pauser {
         let mut askers = locked(&self.askers);
         *askers = askers.saturating_sub(1);
         if *askers == 0 && !self.end.is_cancelled() {
-            self.set(false);
+            self.tell(|machine, group| machine.pause_processes(group, false));
             // If it stays, the next process only starts what runs already.
             let _ = std::fs::remove_file(&self.marker);
         }

@@ -205,6 +205,20 @@ def broken_standby(deployment, users):
     print("ok     a move returns from a standby that cannot start, and a lost volume is filled again")
 
 
+def out_and_in(deployment, users):
+    """Each of the two commands stops the application for its last changes."""
+    before = deployment.biplane("events").splitlines()
+    users.are_acting.set()
+    for action in "move-out", "move-in":
+        time.sleep(2)
+        deployment.biplane(f"files {action} app")
+    time.sleep(2)
+    expect_nothing_amiss(users, "a move out of the volume and back")
+    events = "\n".join(it for it in deployment.biplane("events").splitlines() if it not in before)
+    require("path-broken" not in events, f"the stop must not page:\n{events}")
+    print("ok     users wait while the files move out of the volume and in again")
+
+
 def slow_upload(deployment, users):
     """The upload lasts 9 s, so it is still running when the prechecks have passed."""
     comment = json.dumps({"body": "x" * 9_000})
@@ -242,4 +256,5 @@ def prove(deployment, name, moves, words):
             broken_standby(deployment, users)
             deploy(deployment, users)
         journey(deployment)
+        out_and_in(deployment, users)
     return True

@@ -191,7 +191,7 @@ impl AlarmSources<'_> {
         }
         let Some(holds) = self.held_by(group) else { return };
         let is_open = self.cx.ledger.alarms_kept().about(AlarmKind::Held, group.as_str()).is_some();
-        if !is_open && self.cx.ledger.is_paused_by_needed(group, self.cx.wall_now()) {
+        if !is_open && self.cx.ledger.is_paused_as_planned(group, self.cx.wall_now()) {
             return;
         }
         // These holds block only automatic failover; an operator can still switch.

@@ -222,7 +222,8 @@ fn served_worse(cx: &Context, records: &UserRecords) -> Option<StandbyNews> {
         let is_tested = drill.is_some_and(|it| it.state == State::Staying);
         let is_down =
             (is_tested || !is_resident) && is_there(group) && ledger.reported(group, to).fails();
-        let is_paused = ledger.in_flight(group) || ledger.is_paused_by_needed(group, cx.wall_now());
+        let is_paused =
+            ledger.in_flight(group) || ledger.is_paused_as_planned(group, cx.wall_now());
         let down = ledger.unhealthy(group, to).filter(|_| is_down && !is_paused);
         let why = down.or_else(|| {
             let what = records.worse_than_before(cx, group, evacuation.began.wall, quiet_since?)?;

@@ -290,10 +290,10 @@ fn carries_users(ledger: &Ledger, group: &GroupName, service: &ServiceName, plan
         && config.services.get(service).is_some_and(|s| s.critical)
 }
 
-/// Returns whether a planned move of the group's database fails its checks. They fall and rise on both
+/// Returns whether planned work on the group's data fails its checks. They fall and rise on both
 /// planes, but seconds apart, which would look like a reason to fail over. A lost site is still one.
 fn fails_on_both_planes(cx: &Context, group: &GroupName) -> bool {
-    cx.ledger.is_paused_by_needed(group, cx.wall_now())
+    cx.ledger.is_paused_as_planned(group, cx.wall_now())
         && cx.ledger.dead_way_in(group).is_none()
         && !cx.ledger.observers().values().any(|it| it.lost)
 }

@@ -37,7 +37,7 @@ fn check_that_fails_while_the_needed_group_moves_is_no_flap() {
 fn only_a_recent_planned_move_of_the_needed_group_explains_failed_checks() {
     for kind in [Kind::Planned, Kind::Forced] {
         let mut f = Fixture::new(app_needs_shop());
-        let is_paused = |f: &Fixture| f.cx.ledger.is_paused_by_needed(&app(), f.cx.wall_now());
+        let is_paused = |f: &Fixture| f.cx.ledger.is_paused_as_planned(&app(), f.cx.wall_now());
         f.register();
         f.switch(kind, State::Fencing);
         f.pass(Duration::from_secs(10));

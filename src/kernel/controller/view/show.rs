@@ -541,6 +541,7 @@ impl View {
                 proxy_protocol: settings.proxy_protocol,
                 former_groups: state.former_names.clone(),
                 hold: (holds.get(&settings.group).copied())
+                    .or_else(|| self.ledger.hold_for_pause(&settings.group))
                     .or_else(|| self.ledger.hold_for_stop(&settings.group)),
                 gateways: self.ledger.working_gateways(&settings.group),
                 no_fallback: group.no_fallback,

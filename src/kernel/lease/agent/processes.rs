@@ -32,6 +32,9 @@ pub(super) struct Processes {
     /// Whether a store has asked for them to be stopped, while it replaces their files.
     #[serde(default)]
     is_paused: bool,
+    /// True from the announcement of a pause until the end of the start that follows it.
+    #[serde(default)]
+    holds_users: bool,
     start_began: Moment,
     start_took: Option<Duration>,
     start_at: Moment,
@@ -60,6 +63,7 @@ impl Agent {
             },
             stopped_for: None,
             is_paused: false,
+            holds_users: false,
             start_began: Moment::ZERO,
             start_took: None,
             start_at: Moment::ZERO,
@@ -71,6 +75,13 @@ impl Agent {
     /// Returns whether a planned stop has succeeded, and nothing was started since.
     pub fn are_processes_stopped(&self, group: &GroupName) -> bool {
         self.groups.get(group).and_then(AgentGroup::process_state) == Some(ProcessState::Stopped)
+    }
+
+    /// Asks that the gateways make the group's users wait, until the pause that follows has ended.
+    pub fn announce_pause(&mut self, group: &GroupName) {
+        if let Some(processes) = self.groups.get_mut(group).and_then(|it| it.processes.as_mut()) {
+            processes.holds_users = true;
+        }
     }
 
     /// Stops a group's processes while it keeps the lease, or lets them run again. Then they start even if they seem to
@@ -197,6 +208,7 @@ impl AgentGroup {
             (HookKind::Stop, false) => ProcessState::StopFailed,
             _ => return,
         };
+        processes.holds_users &= hook == HookKind::Stop || processes.is_paused;
     }
 
     fn process_report(&mut self, now: Moment) -> Option<ProcessReport> {
@@ -212,6 +224,7 @@ impl AgentGroup {
             answers: order
                 .awaited_by
                 .filter(|_| !order.stop || processes.stopped_for == order.awaited_by),
+            holds_users: processes.holds_users,
             start_within_ms: whole_ms(processes.limits.start),
             stop_within_ms: whole_ms(processes.limits.stop),
             start_took_ms: processes.start_took.map(whole_ms),

@@ -41,14 +41,17 @@ impl Ledger {
     pub(crate) fn lacks_needed(&self, group: &GroupName) -> bool {
         let mut needed = self.settings.group(group).into_iter().flat_map(|it| it.needed());
         self.has(Ruleset::V14)
-            && (self.is_paused_by_needed(group, self.wall)
+            && (self.is_paused_as_planned(group, self.wall)
                 || needed.any(|it| {
                     self.in_flight(it) || self.fault_of_database(it, Duration::MAX).is_some()
                 }))
     }
 
-    /// Returns whether the planned move of a group that this one needs explains its failed checks.
-    pub(crate) fn is_paused_by_needed(&self, group: &GroupName, now: WallTime) -> bool {
+    /// Returns whether a pause for its own files, or the planned move of a group that it needs, explains a group's failed checks.
+    pub(crate) fn is_paused_as_planned(&self, group: &GroupName, now: WallTime) -> bool {
+        if self.pause(group).is_some_and(|it| now.0 < it.until.0 + whole_ms(CALLERS_RECOVER)) {
+            return true;
+        }
         let needed = self.settings.group(group).into_iter().flat_map(|it| it.needed());
         let mut moves = needed.filter_map(|it| self.last_switchover(it));
         moves.any(|it| {

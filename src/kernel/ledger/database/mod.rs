@@ -8,6 +8,7 @@ pub(super) mod kept;
 pub(super) mod loss;
 pub(super) mod members;
 pub(super) mod order;
+pub(super) mod pause;
 pub(super) mod promotions;
 pub(super) mod state;
 pub(super) mod takeover;

@@ -13,6 +13,7 @@ use super::files::AskedFiles;
 use super::kept::KeptGuarantee;
 use super::members::Claim;
 use super::order::GivenOrder;
+use super::pause::Pause;
 use super::promotions::UnreportedLease;
 use crate::lease::{
     Database, DatabaseEntry, DatabaseReport, Holder, Rejoin, ReplicationReport, StoreProgress,
@@ -53,6 +54,9 @@ pub struct DatabaseStatus {
     /// The plane that last reported a primary under a lease, with that primary's history.
     #[serde(default)]
     pub last_primary: Option<(PlaneName, String)>,
+    /// The last stop of the application by one of its stores. Since ruleset 15.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub pause: Option<Pause>,
     /// See [`DatabaseEntry::adopted`].
     pub adopted: bool,
     /// See [`DatabaseEntry::promise`].

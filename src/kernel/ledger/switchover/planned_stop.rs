@@ -8,6 +8,7 @@ use biplane_model::{DATABASE_TEXT, GroupName, Reason, reasons};
 
 use super::user_hold::release_if_started;
 use crate::lease::{Holder, ProcessOrder, ProcessReport, ProcessState};
+use crate::ledger::database::pause::note_pause;
 use crate::ledger::lease::fence::change_lease;
 use crate::ledger::state::{Entry, Ledger};
 use crate::ledger::{RefusalReason, Ruleset};
@@ -88,10 +89,14 @@ pub(crate) fn note_processes(
     let is_known = ledger.has(Ruleset::V14);
     for (group, mut report) in reports.into_iter().filter(|_| is_known) {
         report.error.iter_mut().for_each(|it| it.truncate(it.floor_char_boundary(DATABASE_TEXT)));
+        report.holds_users &= ledger.has(Ruleset::V15);
         match change_lease(&mut ledger.leases, entry, &group, |lease| {
             lease.note_processes(holder, report)
         }) {
-            Ok(()) => release_if_started(ledger, entry, &group),
+            Ok(()) => {
+                release_if_started(ledger, entry, &group);
+                note_pause(ledger, entry, &group);
+            }
             Err(why) => drop(refused.insert(group, why)),
         }
     }

@@ -233,3 +233,23 @@ fn question_about_files_lapses_and_an_older_ruleset_takes_none() {
     book.pass(secs(30));
     assert_eq!(book.files_order(), None);
 }
+
+#[test]
+fn users_wait_under_one_hold_while_a_store_pauses_the_processes() {
+    let mut book = TestLedger::application();
+    let mut tell = |ruleset, state, holds_users| {
+        book.log(vec![Command::Raise { ruleset }]);
+        let mut command = book.processes_command(state, None);
+        if let Command::Started { processes, .. } = &mut command {
+            processes.values_mut().for_each(|it| it.holds_users = holds_users);
+        }
+        book.settle(command);
+        assert_eq!(Ledger::from_bytes(&book.ledger.to_bytes()).as_ref(), Ok(&book.ledger));
+        testing::hold_for_pause(&book.ledger, &group("shop"))
+    };
+    assert_eq!(tell(14, "running", true), None);
+    let first = tell(15, "running", true).unwrap();
+    assert_eq!(tell(15, "stopped", true), Some(first));
+    assert_eq!(tell(15, "running", false), None);
+    assert!(tell(15, "running", true).unwrap().id > first.id);
+}

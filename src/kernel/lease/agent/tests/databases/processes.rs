@@ -18,12 +18,16 @@ impl Host {
         self.pass(1_000);
     }
 
-    fn reported_processes(&self) -> (ProcessState, Option<u64>) {
+    fn process_report(&self) -> &crate::lease::ProcessReport {
         let last = self.outputs.iter().rev().find_map(|it| match it {
             AgentOutput::Processes(reports) => reports.get(&shop()),
             _ => None,
         });
-        last.map(|it| (it.state, it.answers)).unwrap()
+        last.unwrap()
+    }
+
+    fn reported_processes(&self) -> (ProcessState, Option<u64>) {
+        (self.process_report().state, self.process_report().answers)
     }
 }
 
@@ -76,4 +80,21 @@ fn pause_of_an_earlier_process_ends_with_a_start() {
     host.agent.pause_processes(&shop(), false);
     host.pass(1_000);
     assert_eq!(host.ran, [HookKind::Start]);
+}
+
+#[test]
+fn users_wait_from_before_a_pause_until_its_start_has_been_tried() {
+    for start_fails in [false, true] {
+        let mut host = Host::with_processes();
+        host.agent.announce_pause(&shop());
+        host.pass(1_000);
+        assert!(host.process_report().holds_users && host.ran.is_empty());
+        host.agent.pause_processes(&shop(), true);
+        host.pass(1_000);
+        assert!(host.process_report().holds_users && host.ran == [HookKind::Stop]);
+        host.hooks_fail = start_fails;
+        host.agent.pause_processes(&shop(), false);
+        host.pass(1_000);
+        assert!(!host.process_report().holds_users);
+    }
 }
