@@ -24,6 +24,8 @@ const BTRFS: u32 = 0x9123_683e;
 const OPTIONS: &str = "noatime,flushoncommit";
 /// The room that an empty Btrfs needs.
 const EMPTY_BYTES: u64 = 64 * MIB;
+/// The room for what an application writes until a deleted snapshot's room is free.
+const WRITTEN_MEANWHILE: u64 = 256 * MIB;
 /// The smallest step by which an image grows.
 const STEP_MIN: u64 = 16 * MIB;
 
@@ -64,7 +66,7 @@ impl Room {
 
     /// Returns whether even the snapshot that the next copy would build on must make way.
     pub(super) fn is_critical(&self) -> bool {
-        self.left() < self.margin() / 4
+        self.left() < (self.margin() / 4).max(self.margin().min(WRITTEN_MEANWHILE))
     }
 
     pub(super) const fn is_full(&self) -> bool {

@@ -18,6 +18,7 @@ use rustix::io::Errno;
 use sha2::{Digest as _, Sha256};
 
 use super::place::OWN;
+use super::staging::is_staging;
 use super::sys;
 use super::tree::{self, About as _, Found, if_there, names, open_directory, open_parent};
 
@@ -39,7 +40,7 @@ pub(super) type Progress<'a> = &'a dyn Fn(u64) -> io::Result<()>;
 pub(super) struct Mirror<'a> {
     from: File,
     to: File,
-    /// The directories that become subvolumes of their own, and so stay out of snapshots.
+    /// The excluded directories. All but those for staging become subvolumes of their own, and so stay out of snapshots.
     local: &'a GlobSet,
     progress: Progress<'a>,
     /// The versions of files that an earlier pass has copied, and that cannot change without a new stamp.
@@ -49,11 +50,11 @@ pub(super) struct Mirror<'a> {
     /// The first name in this pass of each file that has several.
     first_names: HashMap<(u32, u32, u64), PathBuf>,
     flagged: Vec<(PathBuf, IFlags)>,
-    subvolumes: Vec<PathBuf>,
+    excluded: Vec<PathBuf>,
 }
 
 /// A path that leads to exactly this open file, even if it is a link.
-fn path_of(file: &File) -> PathBuf {
+pub(super) fn path_of(file: &File) -> PathBuf {
     PathBuf::from(format!("/proc/self/fd/{}", file.as_raw_fd()))
 }
 
@@ -127,7 +128,8 @@ fn copy_content(mut from: &File, mut to: &File, progress: Progress<'_>) -> io::R
         to.seek(io::SeekFrom::Start(start))?;
         progress(io::copy(&mut from.take(at - start), &mut to)?)?;
     }
-    to.set_len(size)
+    // Only a hole at the end needs this step, which is costly.
+    if at < size { to.set_len(size) } else { Ok(()) }
 }
 
 fn has_same_content(one: &File, other: &File) -> io::Result<bool> {
@@ -143,20 +145,39 @@ fn has_same_content(one: &File, other: &File) -> io::Result<bool> {
     }
 }
 
-/// Creates a copy of anything but a directory. A file appears only when it is whole, and nothing is replaced.
+/// Whether the application can see the directory into which a file is copied.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+enum Target {
+    /// The file appears only when it is whole, which is slower.
+    InUse,
+    Hidden,
+}
+
+/// Creates a copy of anything but a directory. Nothing is replaced.
 fn create(
     original: &File,
     directory: &File,
     name: &OsStr,
+    target: Target,
     progress: Progress<'_>,
 ) -> io::Result<()> {
     let found = Found::at(original, "")?;
     match found.kind() {
         FileType::RegularFile => {
-            let copy = open(directory, OsStr::new("."), OFlags::TMPFILE | OFlags::WRONLY)?;
+            let copy = match target {
+                Target::InUse => {
+                    open(directory, OsStr::new("."), OFlags::TMPFILE | OFlags::WRONLY)?
+                }
+                Target::Hidden => {
+                    open(directory, name, OFlags::CREATE | OFlags::EXCL | OFlags::WRONLY)?
+                }
+            };
             copy_content(&File::open(path_of(original))?, &copy, progress)?;
             copy_attributes(original, &copy)?;
-            return Ok(fs::linkat(&copy, "", directory, name, AtFlags::EMPTY_PATH)?);
+            if target == Target::InUse {
+                fs::linkat(&copy, "", directory, name, AtFlags::EMPTY_PATH)?;
+            }
+            return Ok(());
         }
         FileType::Symlink => {
             fs::symlinkat(fs::readlinkat(original, "", Vec::new())?, directory, name)?
@@ -182,7 +203,7 @@ pub(super) fn add(from: &File, to: &File, path: &Path) -> io::Result<bool> {
     for name in path {
         let original = open(&from, name, OFlags::PATH).about(path)?;
         if !Found::at(&original, "")?.is_directory() {
-            return match create(&original, &to, name, &|_| Ok(())) {
+            return match create(&original, &to, name, Target::InUse, &|_| Ok(())) {
                 Err(error) if error.kind() == ErrorKind::AlreadyExists => Ok(false),
                 created => created.map(|()| true).about(path),
             };
@@ -211,7 +232,7 @@ impl<'a> Mirror<'a> {
             settled_before: None,
             first_names: HashMap::new(),
             flagged: Vec::new(),
-            subvolumes: Vec::new(),
+            excluded: Vec::new(),
         }
     }
 
@@ -221,8 +242,8 @@ impl<'a> Mirror<'a> {
     }
 
     /// Returns the excluded directories.
-    pub(super) fn subvolumes(&self) -> &[PathBuf] {
-        &self.subvolumes
+    pub(super) fn excluded(&self) -> &[PathBuf] {
+        &self.excluded
     }
 
     pub(super) fn pass(&mut self) -> io::Result<()> {
@@ -234,7 +255,7 @@ impl<'a> Mirror<'a> {
             .then(|| began.saturating_sub(STAMP_STEP).as_secs().cast_signed());
         self.first_names.clear();
         self.flagged.clear();
-        self.subvolumes.clear();
+        self.excluded.clear();
         self.directory(&self.from.try_clone()?, &self.to.try_clone()?, Path::new(""))?;
         Ok(fs::syncfs(&self.to)?)
     }
@@ -257,30 +278,30 @@ impl<'a> Mirror<'a> {
         let is_copied = |name: &OsString| name != OWN || path != Path::new("");
         let mut extra: HashSet<OsString> = names(to)?.into_iter().filter(is_copied).collect();
         for name in if_there(names(from))?.unwrap_or_default().into_iter().filter(is_copied) {
-            let Some(original) = if_there(open(from, &name, OFlags::PATH))? else { continue };
-            let (found, path) = (Found::at(&original, "")?, path.join(&name));
+            let Some(found) = if_there(Found::at(from, &name))? else { continue };
+            let path = path.join(&name);
             let existing = extra.remove(&name).then(|| Found::at(to, &name)).transpose()?;
             (self.progress)(0)?;
             if !found.flags().is_empty() {
                 self.flagged.push((path.clone(), found.flags()));
             }
             if !found.is_directory() {
-                self.file(&original, &found, to, existing, &path).about(&path)?;
+                self.file(from, &found, to, existing, &path).about(&path)?;
                 continue;
             }
             let is_local = self.local.is_match(&path)
                 && path.to_str().is_some()
-                && self.subvolumes.last().is_none_or(|it| !path.starts_with(it));
-            self.subvolumes.extend(is_local.then(|| path.clone()));
+                && self.excluded.last().is_none_or(|it| !path.starts_with(it));
+            self.excluded.extend(is_local.then(|| path.clone()));
             if existing.is_none_or(|it| !it.is_directory()) {
                 remove(to, &name)?;
-                if is_local {
+                if is_local && !is_staging(&path) {
                     sys::create_subvolume_in(to, &name).about(&path)?;
                 } else {
                     fs::mkdirat(to, &name, Mode::RWXU).about(&path)?;
                 }
             }
-            if let Some(below) = if_there(open_directory(&original, "."))? {
+            if let Some(below) = if_there(open_directory(from, &name))? {
                 self.directory(&below, &open_directory(to, &name)?, &path)?;
             }
         }
@@ -290,7 +311,7 @@ impl<'a> Mirror<'a> {
 
     fn file(
         &mut self,
-        original: &File,
+        from: &File,
         found: &Found,
         directory: &File,
         existing: Option<Found>,
@@ -303,15 +324,36 @@ impl<'a> Mirror<'a> {
             remove(directory, name)?;
             return Ok(fs::linkat(parent, first, directory, name, AtFlags::empty())?);
         }
-        if found.0.stx_nlink > 1 {
-            self.first_names.insert(inode, path.to_owned());
-        }
         let version = Sha256::digest(format!("{path:?} {inode:?} {:?}", found.changed_at()));
         let version: [u8; 16] = version.first_chunk().copied().unwrap_or_default();
         let alike = existing.filter(|it| it.looks_like(found));
-        if alike.is_some() && self.settled.contains(&version) {
-            return Ok(());
+        let is_settled = alike.is_some() && self.settled.contains(&version);
+        if !is_settled {
+            let Some(original) = if_there(open(from, name, OFlags::PATH))? else { return Ok(()) };
+            // The next pass copies whatever has taken its place.
+            if Found::at(&original, "")?.kind() != found.kind() {
+                return Ok(());
+            }
+            self.copy(&original, directory, name, existing, alike)?;
         }
+        if found.0.stx_nlink > 1 {
+            self.first_names.insert(inode, path.to_owned());
+        }
+        if self.settled_before.is_some_and(|it| found.changed_at().0 < it) {
+            self.settled.insert(version);
+        }
+        Ok(())
+    }
+
+    /// `alike` is the `existing` copy, if it has the original's size and time.
+    fn copy(
+        &self,
+        original: &File,
+        directory: &File,
+        name: &OsStr,
+        existing: Option<Found>,
+        alike: Option<Found>,
+    ) -> io::Result<()> {
         // A copy with another name may belong to a file that is now a separate one.
         let is_kept = alike
             .is_some_and(|it| it.kind() == FileType::RegularFile && it.0.stx_nlink == 1)
@@ -320,16 +362,11 @@ impl<'a> Mirror<'a> {
                 &open(directory, name, OFlags::RDONLY)?,
             )?;
         if is_kept {
-            copy_attributes(original, &open(directory, name, OFlags::PATH)?)?;
-        } else {
-            if existing.is_some() {
-                remove(directory, name)?;
-            }
-            create(original, directory, name, self.progress)?;
+            return copy_attributes(original, &open(directory, name, OFlags::PATH)?);
         }
-        if self.settled_before.is_some_and(|it| found.changed_at().0 < it) {
-            self.settled.insert(version);
+        if existing.is_some() {
+            remove(directory, name)?;
         }
-        Ok(())
+        create(original, directory, name, Target::Hidden, self.progress)
     }
 }

@@ -7,7 +7,7 @@
 //! |---|---|
 //! | `state`, `roles` | what the agent reads, and the changes between source and standby |
 //! | `send`, `outgoing`, `receive`, `wire` | a copy, and its connection |
-//! | `stream`, `owners`, `deep` | what a copy needs beside the stream of `btrfs send` |
+//! | `stream`, `owners`, `deep`, `staging` | what a copy needs beside the stream of `btrfs send` |
 //! | `volume`, `backing`, `place`, `pool` | where the files are: the layout, its disk, its mounts and its snapshots |
 //! | `requests`, `moving`, `sets` | the commands of `biplane files` |
 //! | `upkeep`, `past` | room, and which copies are kept |
@@ -31,6 +31,7 @@ mod roles;
 mod send;
 mod sets;
 mod settings;
+mod staging;
 mod state;
 mod stream;
 mod sys;

@@ -18,6 +18,7 @@ use super::place::{OWN, Place};
 use super::pool::{self, LocalDirectory, in_snapshot};
 use super::requests::Tell;
 use super::roles::{RSYNC_RECORD, new_history};
+use super::staging::is_staging;
 use super::state::Attachment;
 use super::sys::{self, Access};
 use super::tree::{self, About as _, Found, Next, open_below};
@@ -323,13 +324,13 @@ impl Files {
             let top = in_snapshot(name);
             // With several paths, a pattern does not say in which of them the directory will be.
             let named = self.settings.excluded_by_name().filter(|_| self.settings.paths.len() == 1);
-            for path in mirror
-                .subvolumes()
-                .iter()
-                .map(PathBuf::as_path)
-                .chain(named.map(Path::new))
-                .map(|it| top.join(it))
+            for below in mirror.excluded().iter().map(PathBuf::as_path).chain(named.map(Path::new))
             {
+                let path = top.join(below);
+                if is_staging(below) {
+                    notes.staging.insert(path.display().to_string());
+                    continue;
+                }
                 let like = match tree::find(&live, &path)? {
                     Some(found) => Some(found).filter(Found::is_subvolume),
                     None => tree::find(&live, path.parent().unwrap_or(&top))?,

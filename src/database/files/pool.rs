@@ -79,6 +79,8 @@ impl LocalDirectory {
 pub(super) struct Notes {
     pub(super) owners: Owners,
     pub(super) local: BTreeMap<String, LocalDirectory>,
+    /// The excluded directories that are no subvolumes: see `staging`.
+    pub(super) staging: BTreeSet<String>,
     /// The flags of `chattr`.
     pub(super) flags: BTreeMap<String, u32>,
 }

@@ -1,6 +1,6 @@
 //! Finds the data that no copy has: behind a link, in a mount or a subvolume, or written elsewhere.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::fs::{self, File};
 use std::io;
 use std::os::unix::fs::MetadataExt as _;
@@ -14,6 +14,7 @@ use tokio::time::{Instant, sleep, timeout};
 use super::Files;
 use super::mounts::Mounts;
 use super::pool::{LocalDirectory, in_snapshot};
+use super::staging::is_staging;
 use super::state::Topic;
 use super::tree::{self, Next};
 use super::volume::Volume;
@@ -122,6 +123,7 @@ impl Files {
         let (mut survey, mut local, mut flags) =
             (Survey::default(), BTreeMap::new(), BTreeMap::new());
         let (excluded, mounts) = (self.settings.excluded(), Mounts::read()?);
+        let mut staging = BTreeSet::new();
         for (name, place) in volume.inside() {
             let top = in_snapshot(&name);
             let root = File::open(volume.pool.live().join(&top))?;
@@ -133,6 +135,9 @@ impl Files {
                             _ = local.insert(text, LocalDirectory::like(found))
                         }
                         _ if mounts.at(&place.path.join(path)).is_some() => {}
+                        Some(text) if found.is_directory() && is_staging(path) => {
+                            staging.extend((staging.len() < NOTED).then_some(text))
+                        }
                         Some(text) if found.is_directory() => survey.copied.push(text),
                         _ => _ = survey.copied_file.get_or_insert_with(|| place.path.join(path)),
                     }
@@ -163,11 +168,12 @@ impl Files {
         let has_news = volume.pool.read(|it| {
             it.is_source
                 && (it.notes.flags != flags
+                    || it.notes.staging != staging
                     || local.iter().any(|(path, like)| it.notes.local.get(path) != Some(like)))
         });
         if has_news {
             volume.pool.change(|it| {
-                it.notes.flags = flags;
+                (it.notes.flags, it.notes.staging) = (flags, staging);
                 it.notes.local.extend(local.into_iter().take(NOTED));
             })?;
             self.change(|it| it.sending.is_wanted = true);

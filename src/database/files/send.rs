@@ -17,7 +17,7 @@ use super::stream::Changes;
 use super::sys::{self, Access};
 use super::volume::Volume;
 use super::wire::{self, Ending, Purpose, Reply, Request, Stream, Transfer, Welcome};
-use super::{Files, deep, locked};
+use super::{Files, deep, locked, staging};
 
 /// The shortest time between the starts of two copies, unless a move waits. Each costs the application a commit of its volume.
 const COPY_EVERY: Duration = Duration::from_millis(400);
@@ -359,17 +359,24 @@ impl Files {
             Deep::Known(places) => Some(places),
             Deep::Unknown => None,
         };
-        if known.as_ref().is_some_and(Vec::is_empty) {
+        let staged = pool.read(|it| it.notes.staging.clone());
+        let is_flat = known.as_ref().is_some_and(Vec::is_empty);
+        if is_flat && staged.is_empty() {
             pool.take(copy, &pool.live())?;
             return Ok(sys::subvolume(&pool.copy(&copy))?.changed_in);
         }
         let folded = pool.work("folded");
         pool::destroy(&folded)?;
-        deep::prepare(&pool.live())?;
+        if !is_flat {
+            deep::prepare(&pool.live())?;
+        }
         sys::snapshot(&pool.live(), &folded, Access::Writable)?;
         let changed_in = sys::subvolume(&folded)?.changed_in;
-        let places = deep::fold(&folded, known)?;
-        self.status().sending.deep = Deep::Known(places);
+        staging::empty(&folded, &staged);
+        if !is_flat {
+            let places = deep::fold(&folded, known)?;
+            self.status().sending.deep = Deep::Known(places);
+        }
         pool.take(copy, &folded)?;
         pool::destroy(&folded)?;
         Ok(changed_in)

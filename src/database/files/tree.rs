@@ -7,9 +7,10 @@ use std::os::unix::ffi::OsStrExt as _;
 use std::path::{Path, PathBuf};
 
 use rustix::fs::{
-    AtFlags, Dir, FileType, IFlags, Mode, OFlags, Statx, StatxAttributes, StatxFlags,
-    ioctl_getflags, ioctl_setflags, openat, statx,
+    AtFlags, Dir, DirEntry, FileType, IFlags, Mode, OFlags, Statx, StatxAttributes, StatxFlags,
+    ioctl_getflags, ioctl_setflags, openat, statx, unlinkat,
 };
+use rustix::io::Errno;
 
 /// The longest path that Linux takes.
 const PATH_MAX: usize = 4_096;
@@ -115,14 +116,12 @@ pub(super) fn find(root: &File, path: &Path) -> io::Result<Option<Found>> {
     if_there(open_parent(root, path).and_then(|(parent, name)| Found::at(&parent, name)))
 }
 
+/// They are in the order of their inodes, in which a disk reads them fastest.
 pub(super) fn names(directory: &File) -> io::Result<Vec<OsString>> {
-    let mut names = Vec::new();
-    for entry in Dir::read_from(directory)? {
-        let entry = entry?;
-        let name = OsStr::from_bytes(entry.file_name().to_bytes());
-        names.extend((name != "." && name != "..").then(|| name.to_owned()));
-    }
-    Ok(names)
+    let mut entries = Dir::read_from(directory)?.collect::<Result<Vec<_>, _>>()?;
+    entries.sort_unstable_by_key(DirEntry::ino);
+    let names = entries.iter().map(|it| OsStr::from_bytes(it.file_name().to_bytes()));
+    Ok(names.filter(|it| *it != "." && *it != "..").map(OsStr::to_owned).collect())
 }
 
 /// Turns flags of `chattr` on or off.
@@ -167,6 +166,12 @@ pub(super) fn walk(
 
 /// Deletes a directory for good, also if it has immutable files.
 pub(super) fn remove(directory: &Path) -> io::Result<()> {
+    empty(directory)?;
+    std::fs::remove_dir(directory).about(directory)
+}
+
+/// Deletes all that is in a directory.
+pub(super) fn empty(directory: &Path) -> io::Result<()> {
     let root = File::open(directory).about(directory)?;
     walk(&root, |path, found| {
         if !found.flags().is_empty() {
@@ -174,5 +179,12 @@ pub(super) fn remove(directory: &Path) -> io::Result<()> {
         }
         Ok(Next::Enter)
     })?;
-    std::fs::remove_dir_all(directory).about(directory)
+    for name in names(&root)? {
+        let path = directory.join(&name);
+        match unlinkat(&root, &name, AtFlags::empty()) {
+            Err(Errno::ISDIR) => std::fs::remove_dir_all(&path).about(&path)?,
+            removed => removed.about(&path)?,
+        }
+    }
+    Ok(())
 }
