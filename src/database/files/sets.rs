@@ -10,7 +10,7 @@ use biplane_model::{FileSet, FilesAnswer, SetKind};
 use indicatif::HumanBytes;
 
 use super::mirror::add;
-use super::outgoing::Outgoing;
+use super::outgoing::{Failure, Outgoing};
 use super::place::{ORIGINAL, OWN, Place};
 use super::pool::{self, CopyId, Diverged, FILES, in_snapshot};
 use super::requests::{Tell, done};
@@ -557,7 +557,15 @@ impl Files {
         let progress =
             |sent| tell.now_and_then(|| format!("{} sent to the active plane", HumanBytes(sent)));
         let sent = outgoing.send(&mut stream, 0, progress, async |_| Ok(Ending::default())).await;
-        sent.map_err(|why| io::Error::other(format!("{why}; the set stays as it is")))
+        sent.map_err(|why| {
+            let check = match why {
+                Failure::Connection(_) => {
+                    ". The other host may have applied it: look at its files before you repeat this"
+                }
+                _ => "",
+            };
+            io::Error::other(format!("{why}; the set stays as it is{check}"))
+        })
     }
 
     /// Changes the source's files by a set that is in its volume.

@@ -36,6 +36,9 @@ def run_lab(options):
                 case "scenarios":
                     scenarios.ALL[name](lab)
                     print(f"ok     {name} ({time.monotonic() - began:.0f} s)")
+                case "upgrade":
+                    scenarios.upgrade_and_back(lab, options.old)
+                    print(f"ok     an upgrade and the way back ({time.monotonic() - began:.0f} s)")
                 case "rounds":
                     rounds.prove(lab, int(name), number)
                 case "scale":
@@ -54,12 +57,12 @@ def run_lab(options):
 
 def main():
     parser = argparse.ArgumentParser(prog="tests/campaign files")
-    parser.add_argument("part", choices=["scenarios", "rounds", "scale", "pgbench"])
+    parser.add_argument("part", choices=["scenarios", "upgrade", "rounds", "scale", "pgbench"])
     parser.add_argument("words", nargs="*", help="names of scenarios; or ROUNDS; or FILES; or SECONDS [SECONDS on the plain disk]")
     parser.add_argument("--seed", type=int, default=1)
     parser.add_argument("--jobs", type=int, default=1)
     parser.add_argument("--binary", type=Path)
-    parser.add_argument("--old", type=Path, help="a release that `scale` measures as well")
+    parser.add_argument("--old", type=Path, help="the release that `upgrade` begins with, or that `scale` measures as well")
     options = parser.parse_args()
     if os.environ.get(namespaces.INSIDE):
         return run_lab(options)
@@ -69,6 +72,9 @@ def main():
         case "scenarios":
             require(set(words) <= set(scenarios.ALL), f"the scenarios are: {', '.join(scenarios.ALL)}")
             labs = [[it] for it in words or scenarios.ALL]
+        case "upgrade":
+            require(options.old, "name the program of 0.4.0 with --old")
+            labs = [["upgrade", "--old", options.old.resolve()]]
         case "rounds":
             count = int(words[0]) if words else 200
             labs = [[str(len(range(job, count, jobs))), str(options.seed + job)] for job in range(jobs)]

@@ -57,6 +57,8 @@ esac
 """
 BOOT = """mount -t overlay -o lowerdir=/etc,upperdir=$0/etc,workdir=$0/work overlay /etc
 mount -t tmpfs tmpfs /run
+cat /proc/sys/kernel/random/uuid > /run/boot-id
+mount --bind /run/boot-id /proc/sys/kernel/random/boot_id
 mount -o loop $0/disk /srv
 [ ! -e /etc/on-boot ] || sh /etc/on-boot
 touch /run/booted

@@ -9,9 +9,9 @@ from lab import APPLICATION
 from pyharness.sites import PLANES
 from pyharness.steps import require, run, until
 
-ODD_TREE = r"""cd /srv/app; mkdir -p invoices projects/alpha log cache/deep 'a b'
+ODD_TREE = r"""cd /srv/app; mkdir -p invoices projects/alpha log cache/deep tmp 'a b'
 for n in $(seq 30); do echo "document $n" > projects/alpha/$n; done
-echo 1 > invoices/1; echo old > log/east; echo x > "$(printf 'caf\351')"; echo text > one; ln one two; ln -s one link; mkfifo pipe
+echo 1 > invoices/1; echo old | tee log/east > tmp/upload; echo x > "$(printf 'caf\351')"; echo text > one; ln one two; ln -s one link; mkfifo pipe
 truncate -s 300M sparse; echo end >> sparse; echo secret > fixed; echo other > numbered; chown -hR app:app .; chown 963 numbered
 setfacl -m u:guest:rwx -m d:g:guest:rx invoices; setfattr -n user.colour -v red one; chmod 4750 one; chattr +i fixed"""
 DEEP = """python3 -c 'import os
@@ -53,11 +53,17 @@ def start(lab, **options):
 def moves_keep_everything(lab):
     """Owners by name, ACLs, attributes, flags, links, holes and paths beyond 4,096 bytes. Excluded directories stay."""
     lab.on("east", ODD_TREE)
-    local = ("/log/", "/cache/", "numbered")
+    local = ("/log/", "/cache/", "/tmp/", "numbered")
     before = digest(lab, "east", local)
-    start(lab, store='paths = ["/srv/app"]\nexclude = ["/log/", "cache", "*.tmp"]')
+    start(lab, store='paths = ["/srv/app"]\nexclude = ["/log/", "cache", "tmp", "*.tmp"]')
     expect_same(before, digest(lab, "east", local), "the move into the volume has changed files")
     require(lab.has("west", "! touch /srv/app/new 2>/dev/null"), "the standby's directory takes writes")
+    lab.on("east", "cd /srv/app; echo half > tmp/next")
+    lab.copied("east")
+    require(not lab.on("west", "ls /srv/app/tmp"), "an excluded directory was copied")
+    lab.on("east", """cd /srv/app; python3 -c 'import os; os.rename("tmp/upload", "invoices/upload")'""")
+    lab.copied("east")
+    expect(lab.on("west", "cat /srv/app/invoices/upload"), "old")
     lab.on("east", f"{DEEP}; cd /srv/app; mv projects/alpha invoices/; cp -p two next; mv next two")
     lab.copied("east")
     lab.on("east", f"{DEEP}; echo later > /srv/app/later")
@@ -79,6 +85,7 @@ def moves_keep_everything(lab):
     lab.settle("east")
     require(not lab.sets("diverged"), "a planned move has set files aside")
 
+    lab.on("east", "echo half > /srv/app/tmp/last")
     before = digest(lab, "east")
     expect(lab.biplane("files move-out app --plane west", code=1), "active plane first")
     lab.biplane("files move-out app")
@@ -158,7 +165,6 @@ def running_application_moves_in(lab):
     expect(lab.files("east", "move-in", code=1), "also mounted at /mnt")
     lab.on("east", "pkill -f '^sleep 4321'")
     until("the application", lambda: lab.has("east", "test -e /run/runs"))
-    lab.on("east", "echo '[ ! -e /run/slow ] || sleep 9' >> /etc/on-stop; touch /run/slow")
     moving = subprocess.Popen([*lab.enter("east"), lab.binary, "files", "move-in", lab.agent_file("east")], stderr=subprocess.PIPE)
     next(it for it in moving.stderr if b"stopping the application" in it)
     lab.lose_power("east")
@@ -190,6 +196,101 @@ def running_application_moves_in(lab):
     require(lab.has("east", "! test -e /run/runs && ! touch /srv/app/new 2>/dev/null"), "the application runs without its volume")
     lab.on("east", "cd /srv/app; chattr -i .; mv .away .biplane; chattr +i .")
     until("the application", lambda: lab.has("east", "test -e /run/runs && test -e /srv/app/large"))
+
+
+def lose_power_in(lab, site, action, *rest, asked=None):
+    """Power fails just after the application has stopped, while the command replaces its files. Returns the command."""
+    stopped = lab.dir / "witness" / action
+    lab.on(site, f"echo 'touch {stopped}' > /etc/on-stop")
+    words = [*lab.enter(asked or site), lab.binary, "files", action, lab.agent_file(asked or site), *rest]
+    command = subprocess.Popen(words, stdout=subprocess.PIPE, stderr=subprocess.STDOUT, text=True)
+    until("the stop", lambda: stopped.exists() or command.poll() is not None, every=0.005)
+    require(stopped.exists(), f"{action} has ended early: {stopped.exists() or command.communicate()[0]}")
+    lab.lose_power(site)
+    return command
+
+
+def power_fails_while_files_are_replaced(lab):
+    """After a roll-back, a move out and a move in that were each cut short, the files are those of one moment."""
+    lab.on("east", "cd /srv/app; mkdir many; for n in $(seq 3000); do echo plain > many/$n; done")
+    start(lab)
+    lab.copied("east")
+    plain = digest(lab, "east")
+    time.sleep(2.5)
+    lab.on("east", "cd /srv/app; mv many gone; rm gone/1??; sync -f .")
+    lab.copied("east")
+    changed = digest(lab, "east")
+    past = max((it for it in lab.sets("past") if it.get("count")), key=lambda it: it["id"])["id"]
+    rolling = lose_power_in(lab, "east", "roll-back", past, asked="west")
+    until("the failover", lambda: lab.runs_on("west") and lab.has("west", "test -e /run/runs"))
+    before = digest(lab, "west")
+    require(before in (plain, changed), "the standby has a part of the roll-back")
+    lab.power_on("east")
+    rolling.communicate()
+    lab.settle("west")
+    expect_same(before, digest(lab, "east"), "the returned host has other files")
+
+    lab.lose_power("east")
+    for action in "move-out", "move-in":
+        lab.on("west", f"echo {action} > /srv/app/last; sync")
+        before = digest(lab, "west")
+        lose_power_in(lab, "west", action).communicate()
+        lab.power_on("west")
+        until("the application", lambda: lab.runs_on("west") and lab.has("west", "test -e /run/runs"))
+        expect_same(before, digest(lab, "west"), f"the power loss in {action} has changed files")
+        lab.files("west", action)
+        expect_same(before, digest(lab, "west"), f"the repeated {action} has changed files")
+    lab.power_on("east")
+    lab.settle("west")
+
+
+def snapshots_never_fill_the_active_host(lab):
+    """The standby is away, so the last common copy keeps data that the application has since deleted."""
+    start(lab, in_cluster='max_loss = "1m"')
+    lab.on("east", "head -c 750M /dev/zero > /srv/app/first")
+    lab.copied("east")
+    lab.cut_link(7471)
+    until("the copies to fail", lambda: "the last copy failed" in lab.server("east").get("note", ""))
+    lab.on("east", "cd /srv/app; rm first; for n in $(seq 75); do head -c 10M /dev/zero > next-$n; sync -f .; sleep 0.2; done")
+    lab.on("east", "rm /srv/app/next-??")
+    lab.heal()
+    lab.copied("east")
+    expect_same(digest(lab, "east"), digest(lab, "west"), "the standby has not caught up")
+
+
+def upgrade_and_back(lab, old):
+    """`old` is a release that copies with rsync. It runs the controllers throughout."""
+    lab.on("east", "cd /srv/app; mkdir log; echo 1 | tee document log/east; echo 'echo start >> /srv/starts' > /etc/on-start")
+    lab.on("west", "mkdir -p /srv/app/log; echo 1 > /srv/app/log/west")
+    lab.configure(store='paths = ["/srv/app"]\nexclude = ["/log/"]', binary=old)
+    lab.start_agents(old)
+    lab.settle("east")
+    lab.copied("east")
+    before = digest(lab, "east")
+    for site in "west", "east":
+        lab.restart_agent(site)
+    until("the advice", lambda: f"biplane files move-in {lab.agent_file('east')}" in lab.biplane("ready app", code=1))
+    require(lab.on("east", "cat /srv/starts").split() == ["start"], "the upgrade has restarted the application")
+    lab.files("east", "move-in")
+    expect_same(before, digest(lab, "east"), "the upgrade has changed files")
+    lab.settle("east")
+    lab.switch("west")
+    expect_same(digest(lab, "east", ["/log"]), digest(lab, "west", ["/log"]), "the standby has other files")
+    lab.settle("west")
+    lab.on("west", "echo 2 > /srv/app/document")
+
+    lab.files("west", "move-out")
+    until("the standby to be left alone", lambda: lab.files("east", "move-out"), every=1)
+    for site in PLANES:
+        lab.restart_agent(site, binary=old)
+
+    def is_copied():
+        lab.biplane("database rejoin app --yes", code=None)
+        return lab.on("east", "cat /srv/app/document").strip() == "2"
+
+    until("the old release to copy", is_copied, every=1)
+    lab.settle("west")
+    require(lab.on("east", "ls /srv/app/log").split() == ["east"], "east's excluded directory has changed")
 
 
 def nothing_is_promised_beyond_the_copy(lab):
@@ -335,6 +436,8 @@ ALL = {
         moves_keep_everything,
         sets_come_back,
         running_application_moves_in,
+        power_fails_while_files_are_replaced,
+        snapshots_never_fill_the_active_host,
         nothing_is_promised_beyond_the_copy,
         large_copy_survives_resets_and_a_full_standby,
         copies_go_on_whatever_the_stream_cannot_carry,
