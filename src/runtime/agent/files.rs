@@ -83,6 +83,10 @@ impl Pauser {
         Self { group, machine, inputs, end, marker, askers: Mutex::default() }
     }
 
+    fn state(&self) -> ProcessState {
+        locked(&self.machine).state_of_processes(&self.group)
+    }
+
     fn tell(&self, change: impl FnOnce(&mut Agent, &GroupName)) {
         change(&mut locked(&self.machine), &self.group);
         // A full queue wakes the state machine as well.
@@ -96,12 +100,15 @@ impl Application for Pauser {
         *locked(&self.askers) += 1;
         std::fs::write(&self.marker, "")
             .map_err(|error| format!("cannot write {}: {error}", self.marker.display()))?;
+        // The end of a start ends the users' wait, so it must not come after this announcement.
+        while self.state() == ProcessState::Starting && !self.end.is_cancelled() {
+            sleep(GUARD_POLL / 5).await;
+        }
         self.tell(Agent::announce_pause);
         sleep(limits::REQUESTS_FINISH).await;
         self.tell(|machine, group| machine.pause_processes(group, true));
         loop {
-            let state = locked(&self.machine).state_of_processes(&self.group);
-            match state {
+            match self.state() {
                 _ if self.end.is_cancelled() => return Err("the agent stops".to_owned()),
                 ProcessState::Stopped => return Ok(()),
                 ProcessState::StopFailed => {
