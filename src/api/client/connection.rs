@@ -224,6 +224,7 @@ mod tests {
             let arrived = Arc::new(AtomicBool::new(early));
             let stream = tokio::io::join(Late(Arc::clone(&arrived)), tokio::io::sink());
             let mut connection = Connection::handshake(Box::new(stream)).await.expect("no I/O yet");
+            tokio::task::yield_now().await;
             assert_eq!(connection.sender.ready().await.is_err(), early);
             arrived.store(true, Ordering::SeqCst);
             let sent = connection.send(Request::default(), Duration::from_secs(30)).await;

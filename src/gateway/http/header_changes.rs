@@ -66,7 +66,8 @@ impl HeaderChange {
     /// Replaces all lines of a header. The value may contain variables, such as `${client}`.
     pub fn set(name: &str, value: &str) -> Result<Self, HeaderError> {
         let name = Self::remove(name)?.name;
-        let text = |text: &str| text.try_into().map(Part::Text).map_err(|_| HeaderError::Value);
+        let text =
+            |text: &str| text.as_bytes().try_into().map(Part::Text).map_err(|_| HeaderError::Value);
         let mut parts = Vec::new();
         let mut rest = value.trim();
         while let Some((before, after)) = rest.split_once('$') {

@@ -75,7 +75,9 @@ pub(super) fn redirect(request: &Outgoing, port: u16) -> Result<Response<Source>
         _ => StatusCode::PERMANENT_REDIRECT,
     };
     let mut response = respond(request, status, TEXT, "This site uses HTTPS.\n".into());
-    response.headers_mut().insert(LOCATION, location.try_into().map_err(|_| Failure::Host)?);
+    // A client may send a path as UTF-8, which a header takes only as bytes.
+    let location = location.into_bytes().try_into().map_err(|_| Failure::Host)?;
+    response.headers_mut().insert(LOCATION, location);
     Ok(response)
 }
 

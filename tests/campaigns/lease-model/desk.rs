@@ -136,7 +136,7 @@ impl LeaseStateCache {
             let at = match hold.phase() {
                 Phase::Stopped {} => None,
                 Phase::Starting { epoch } | Phase::Acting { epoch } | Phase::Stopping { epoch } => {
-                    Some(small(epoch.counter)).filter(|_| runs)
+                    runs.then_some(small(epoch.counter))
                 }
             };
             let still = hold.phase() == (Phase::Stopped {});

@@ -135,7 +135,10 @@ impl Released {
         let [new, old] =
             [&ledger, &recorded.ledger].map(|it| String::from_utf8(it.to_bytes()).unwrap());
         assert_eq!(new, old);
-        assert!(recorded.to_bytes() == file, "reading the backup has lost a field");
+        assert!(
+            unpacked(&recorded.to_bytes()) == unpacked(&file),
+            "reading the backup has lost a field"
+        );
     }
 
     /// Checks that the gateway serves its stored route while no controller runs.
@@ -407,4 +410,13 @@ releases! {
     ruleset_12 "ede3ff92": fresh moving compacted unfinished;
     ruleset_13 "9c50c772": fresh moving compacted unfinished;
     ruleset_14 "18fb335a": fresh moving compacted unfinished restored;
+}
+
+/// Returns a backup's header and its state. Each version of the library compresses them to other bytes.
+fn unpacked(backup: &[u8]) -> Vec<u8> {
+    let (body, _checksum) = backup.split_last_chunk::<32>().unwrap();
+    let (header, packed) = body.split_at(body.iter().position(|it| *it == b'\n').unwrap() + 1);
+    let mut all = header.to_vec();
+    lz4_flex::frame::FrameDecoder::new(packed).read_to_end(&mut all).unwrap();
+    all
 }

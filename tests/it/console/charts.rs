@@ -157,7 +157,11 @@ fn quiet_group_has_charts_and_addresses(page: &mut Page, world: &World) {
     page.shows("Thaw shop…");
     run(world, &["thaw", "shop"]);
     page.shows("Freeze shop…");
-    assert_eq!(page.0.value(&format!("canvas.isConnected && {time}")), selected);
+    // A first step is shown from the start of its controller's data, which differs between controllers.
+    let step = |time: &str| format!("Math.floor(Date.parse({time}) / 5000)");
+    let is_kept =
+        format!("canvas.isConnected && {} == {}", step(time), step(&selected.to_string()));
+    assert_eq!(page.0.value(&is_kept), true);
     // A new cluster may not have a second step yet.
     until(LIMIT, || {
         page.0.key("ArrowRight", 39);

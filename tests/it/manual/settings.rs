@@ -73,6 +73,7 @@ const TABLES: &[(&str, &str, &[&str])] = &[("postgresql", "unit", &["agent/datab
 /// Further places for the settings that the prose names.
 const PLACES: &[&str] = &[
     "agent",
+    "agent/databases/files",
     "agent/databases/mysql",
     "agent/databases/patroni",
     "agent/databases/postgresql/login",
@@ -175,6 +176,9 @@ fn base(kind: &str) -> Table {
             let mysql = "databases.mysql = { engine = 'mysql', login.user = 'biplane' }";
             merge(&mut file, mysql.parse().unwrap());
             merge(&mut file, POSTGRESQL_ENGINES.parse().unwrap());
+            let files =
+                "databases.files = { engine = 'files', paths = ['/srv/app'], key = 'files.key' }";
+            merge(&mut file, files.parse().unwrap());
         }
         "controller" => {
             let oidc =

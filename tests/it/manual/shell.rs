@@ -30,12 +30,15 @@ impl Shell {
         let home = dir.join("home");
         std::fs::create_dir(&home).unwrap();
         let programs = Path::new(BIPLANE).parent().unwrap().display();
+        // The pinned `mysqld` must precede that of Debian's MariaDB.
+        let pinned =
+            std::env::var("BIPLANE_CACHE").map(|it| format!(":{it}/path")).unwrap_or_default();
         let bash = Command::new("bash")
             .args(["-o", "pipefail"])
             .env_clear()
             .env(
                 "PATH",
-                format!("{programs}:/usr/bin:/usr/sbin:{}", std::env::var("PATH").unwrap()),
+                format!("{programs}{pinned}:/usr/bin:/usr/sbin:{}", std::env::var("PATH").unwrap()),
             )
             .envs([("HOME", &*home), ("TMPDIR", &dir), ("TREE", root())])
             .env("TESTS", root().join("tests/it/manual"))

@@ -75,6 +75,7 @@ async fn redirect_spares_acme_challenges_and_users_of_https() {
     .await;
     for (line, headers, parts) in [
         ("GET /a?b=c", "", [" 301 ", "location: https://shop.test/a?b=c\r"]),
+        ("GET /tür", "", [" 301 ", "location: https://shop.test/tür\r"]),
         ("POST //other.test", "", [" 308 ", "location: https://shop.test//other.test\r"]),
         ("GET /", "x-forwarded-proto: https\r\n", [" 200 ", "plane: east"]),
         ("GET /.well-known/acme-challenge/a-_1", "", [" 200 ", "\r\n\r\nproof"]),
