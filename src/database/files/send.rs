@@ -1,7 +1,7 @@
 //! The source's side: it sends a snapshot whenever something has changed, and one more after its last write.
 
 use std::io;
-use std::path::PathBuf;
+use std::path::{Path, PathBuf};
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -27,9 +27,9 @@ const PING_EVERY: Duration = Duration::from_secs(1);
 const RETRY: Duration = Duration::from_millis(200);
 /// The longest delay after copies that have failed. It doubles with each, so that no link is filled in vain.
 const RETRY_MAX: Duration = Duration::from_secs(30);
-/// After so many streams in a row that Btrfs could not make or apply, the next builds on no parent.
+/// After this many streams in a row that Btrfs could not make or apply, the next builds on no parent.
 const BROKEN_STREAMS: u32 = 3;
-/// What the error of such a stream contains.
+/// The word by which the error of such a stream is recognised.
 const BROKEN_STREAM: &str = "ERROR";
 /// A copy shows its progress after this time.
 pub(super) const PROGRESS_AFTER: Duration = Duration::from_secs(2);
@@ -359,7 +359,13 @@ impl Files {
             Deep::Known(places) => Some(places),
             Deep::Unknown => None,
         };
-        let staged = pool.read(|it| it.notes.staging.clone());
+        // The notes can be older than an edit of `exclude`, and a copy must lack nothing else.
+        let (mut staged, excluded) =
+            (pool.read(|it| it.notes.staging.clone()), self.settings.excluded());
+        staged.retain(|path| {
+            let below = |name: &String| Path::new(path).strip_prefix(pool::in_snapshot(name)).ok();
+            volume.inside().keys().filter_map(below).any(|it| excluded.is_match(it))
+        });
         let is_flat = known.as_ref().is_some_and(Vec::is_empty);
         if is_flat && staged.is_empty() {
             pool.take(copy, &pool.live())?;

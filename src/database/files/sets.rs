@@ -66,7 +66,7 @@ pub(super) fn differences(
 ) -> io::Result<()> {
     let (root, base) = (File::open(snapshot)?, base.map(File::open).transpose()?);
     tree::walk(&root, |path, found| {
-        // The directory with the number 2 stands for an excluded one.
+        // A snapshot has an empty directory with the inode 2 in place of an excluded one.
         if !path.starts_with(FILES) || found.is_subvolume() || found.0.stx_ino == 2 {
             return Ok(Next::Skip);
         }
@@ -464,8 +464,8 @@ impl Files {
         )))
     }
 
-    /// Returns a read-only snapshot with only the files that a restore may add. Of a diverged set, the active plane has
-    /// had all others, and may have deleted them on purpose.
+    /// Returns a read-only snapshot with only the files that a restore may add. The active plane has had all other
+    /// files of a diverged set, and may have deleted them on purpose.
     fn select(volume: &Volume, set: &Set, mapping: &super::owners::Mapping) -> io::Result<CopyId> {
         let (pool, id) = (&volume.pool, CopyId { time: now().0, history: 0, number: 0 });
         let draft = pool.work("selection");

@@ -11,9 +11,8 @@ use rustix::fs::futimens;
 use super::mirror::{path_of, times_of};
 use super::tree::{self, Found, open_below};
 
-/// The words that programs use in the names of such directories.
-const WORDS: [&str; 9] =
-    ["incoming", "partial", "spool", "staging", "temp", "temporary", "tmp", "upload", "uploads"];
+/// The words in the names of such directories. Their content ends with a move, so each word must say that it is disposable.
+const WORDS: [&str; 3] = ["temp", "temporary", "tmp"];
 
 /// `path` is an excluded directory, below one of the store's.
 pub(super) fn is_staging(path: &Path) -> bool {
@@ -44,6 +43,10 @@ mod tests {
     fn only_whole_words_name_a_staging_directory() {
         let is_staging = |path: &str| is_staging(Path::new(path));
         assert!(["tmp", "data/Temp/x", ".tmp", "upload_tmp2"].into_iter().all(is_staging));
-        assert!(!["log", "cache", "templates_c", "attempts"].into_iter().any(is_staging));
+        assert!(
+            !["log", "cache", "uploads", "spool", "templates_c", "attempts"]
+                .into_iter()
+                .any(is_staging)
+        );
     }
 }

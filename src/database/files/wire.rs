@@ -104,7 +104,7 @@ pub(super) struct Welcome {
     pub(super) partial: Option<(CopyId, u64)>,
 }
 
-/// What a set has changed on the source.
+/// The changes that a set has made on the source.
 #[derive(Clone, Debug, Default, Serialize, Deserialize)]
 pub(super) struct Merged {
     pub(super) added: u64,
