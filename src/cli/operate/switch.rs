@@ -494,7 +494,7 @@ fn advice_after_failure(record: &SwitchoverRecord) -> String {
     if lacks_data.into_iter().any(|it| outcome.is_kind(it) || (!is_stuck && outcome.mentions(it))) {
         let when = match record.handover.hooks.iter().find(|it| it.hook == Hook::Replication) {
             Some(note) if note.lag_ms.is_none() => "the hook `replication` works".to_owned(),
-            _ => format!("{to} has caught up"),
+            _ => format!("{to} has the data (`biplane ready {group}` says what is missing)"),
         };
         advice.push(format!(
             "switch again when {when}, or accept the data loss: {forced} --accept-loss TIME (or any)"

@@ -11,6 +11,8 @@ use unicode_width::UnicodeWidthStr as _;
 
 /// The width of a terminal that does not report one.
 const DEFAULT_COLUMNS: usize = 80;
+/// The width of a line that must fit into such a terminal, also when it goes to a file.
+pub(super) const LINE_WIDTH: usize = DEFAULT_COLUMNS - 1;
 /// Maximum length of a label before a colon. A longer text there is a part of a sentence.
 const LONGEST_LABEL: usize = 12;
 

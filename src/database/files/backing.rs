@@ -144,6 +144,15 @@ fn check_empty(device: &Path, progress: Progress<'_>) -> io::Result<()> {
     }
 }
 
+fn reserve(image: &File, size: u64) -> io::Result<()> {
+    fallocate(image, FallocateFlags::empty(), 0, size)?;
+    // ZFS accepts the request, and reserves nothing.
+    if image.metadata()?.blocks() * 512 + MIB < size {
+        return Err(io::ErrorKind::Unsupported.into());
+    }
+    Ok(())
+}
+
 impl Backing {
     /// Chooses the storage for a place, which is a device or a directory.
     pub(super) fn at(place: &Path, label: &str) -> io::Result<Self> {
@@ -216,7 +225,7 @@ impl Backing {
                     OpenOptions::new().write(true).create_new(true).mode(0o600).open(&draft)?;
                 // A hole in an image on a full disk would be an I/O error.
                 let size = (bytes + EMPTY_BYTES + room.headroom()) / MIB * MIB;
-                fallocate(&image, FallocateFlags::empty(), 0, size)
+                reserve(&image, size)
                     .about("cannot reserve room for the image; name a device as `volume`")?;
                 // A second copy of the metadata would lie in the same file.
                 run("mkfs.btrfs", &[&"--nodiscard", &"--metadata=single", &draft])?;
@@ -234,8 +243,9 @@ impl Backing {
                 return Err(io::Error::other(format!("{} is missing", self.path().display())));
             }
             create_private(&point)?;
-            // A discard would punch holes into the image.
-            let of_image = format!("{OPTIONS},loop,nodiscard");
+            // A discard would punch holes into the image. Most virtual disks claim to rotate, and without `ssd`, Btrfs
+            // then delays an `fsync` to gather others.
+            let of_image = format!("{OPTIONS},loop,nodiscard,ssd");
             match self {
                 Self::Subvolume(path) => bind(&File::open(path)?, &point)?,
                 Self::Device { path, .. } => {

@@ -6,6 +6,7 @@ use std::fs::File;
 use std::io::{self, ErrorKind, Read as _, Seek as _};
 use std::os::fd::AsRawFd as _;
 use std::os::unix::ffi::OsStrExt as _;
+use std::os::unix::fs::MetadataExt as _;
 use std::path::{Path, PathBuf};
 use std::time::{Duration, SystemTime, UNIX_EPOCH};
 
@@ -36,6 +37,14 @@ const XATTR_BYTES: usize = 64 << 10;
 /// A callback that gets 0 for each file, and then the bytes that were written. An error ends the copy.
 pub(super) type Progress<'a> = &'a dyn Fn(u64) -> io::Result<()>;
 
+/// The names of one file that can stay links to each other. No link crosses the edge of a subvolume.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
+struct Linked {
+    inode: (u32, u32, u64),
+    /// The device of the copy's directory, which each subvolume has of its own.
+    target: u64,
+}
+
 /// Makes one tree equal to another, in several passes. A pass during which nothing writes is exact.
 pub(super) struct Mirror<'a> {
     from: File,
@@ -48,7 +57,7 @@ pub(super) struct Mirror<'a> {
     /// The time in seconds before which a stamp is settled, if the file system's stamps can be trusted.
     settled_before: Option<i64>,
     /// The first name in this pass of each file that has several.
-    first_names: HashMap<(u32, u32, u64), PathBuf>,
+    first_names: HashMap<Linked, PathBuf>,
     flagged: Vec<(PathBuf, IFlags)>,
     excluded: Vec<PathBuf>,
 }
@@ -319,7 +328,11 @@ impl<'a> Mirror<'a> {
     ) -> io::Result<()> {
         let name = path.file_name().unwrap_or_default();
         let inode = (found.0.stx_dev_major, found.0.stx_dev_minor, found.0.stx_ino);
-        if let Some(first) = self.first_names.get(&inode) {
+        let linked = match found.0.stx_nlink {
+            0 | 1 => None,
+            _ => Some(Linked { inode, target: directory.metadata()?.dev() }),
+        };
+        if let Some(first) = linked.and_then(|it| self.first_names.get(&it)) {
             let (parent, first) = open_parent(&self.to, first)?;
             remove(directory, name)?;
             return Ok(fs::linkat(parent, first, directory, name, AtFlags::empty())?);
@@ -336,9 +349,7 @@ impl<'a> Mirror<'a> {
             }
             self.copy(&original, directory, name, existing, alike)?;
         }
-        if found.0.stx_nlink > 1 {
-            self.first_names.insert(inode, path.to_owned());
-        }
+        self.first_names.extend(linked.map(|it| (it, path.to_owned())));
         if self.settled_before.is_some_and(|it| found.changed_at().0 < it) {
             self.settled.insert(version);
         }

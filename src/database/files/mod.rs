@@ -6,8 +6,8 @@
 //! | modules | job |
 //! |---|---|
 //! | `state`, `roles` | what the agent reads, and the changes between source and standby |
-//! | `send`, `outgoing`, `receive`, `wire` | a copy, and its connection |
-//! | `stream`, `owners`, `deep`, `staging` | what a copy needs beside the stream of `btrfs send` |
+//! | `send`, `pace`, `outgoing`, `receive`, `wire` | a copy, and its connection |
+//! | `stream`, `owners`, `deep`, `staging`, `local` | what a copy needs beside the stream of `btrfs send` |
 //! | `volume`, `backing`, `place`, `pool` | where the files are: the layout, its disk, its mounts and its snapshots |
 //! | `requests`, `moving`, `sets` | the commands of `biplane files` |
 //! | `upkeep`, `past` | room, and which copies are kept |
@@ -16,11 +16,13 @@
 
 mod backing;
 mod deep;
+mod local;
 mod mirror;
 mod mounts;
 mod moving;
 mod outgoing;
 mod owners;
+mod pace;
 mod past;
 mod place;
 mod pool;

@@ -15,7 +15,7 @@ use indicatif::HumanBytes;
 
 use super::mirror::{Mirror, Progress};
 use super::place::{OWN, Place};
-use super::pool::{self, LocalDirectory, in_snapshot};
+use super::pool::{self, LocalDirectory, Notes, in_snapshot};
 use super::requests::Tell;
 use super::roles::{RSYNC_RECORD, new_history};
 use super::staging::is_staging;
@@ -132,10 +132,14 @@ impl Files {
 
     /// Returns about the size of a stream with all of `live`.
     pub(super) fn size_of_live(&self, volume: &Volume) -> io::Result<u64> {
+        let pool = &volume.pool;
+        self.size_of(&pool.newest().map_or_else(|| pool.live(), |it| pool.copy(&it)))
+    }
+
+    /// Returns about the bytes that a tree takes in a volume.
+    pub(super) fn size_of(&self, directory: &Path) -> io::Result<u64> {
         let mut size = Size::default();
-        let copy =
-            volume.pool.newest().map_or_else(|| volume.pool.live(), |it| volume.pool.copy(&it));
-        measure(&copy, &mut size, &|_| self.check_running())?;
+        measure(directory, &mut size, &|_| self.check_running())?;
         Ok(size.bytes)
     }
 
@@ -235,8 +239,12 @@ impl Files {
         let is_first = self.status().source().is_none();
         if is_first {
             let _changing = locked(&self.changing);
+            // The sets of a volume that was in use have its numbers for owners, so those stay.
+            let mapping = self.mapping(&volume);
             pool.change(|it| {
-                (it.is_source, it.history, it.mapping, it.notes) = Default::default()
+                it.notes =
+                    Notes { owners: std::mem::take(&mut it.notes.owners), ..Notes::default() };
+                (it.is_source, it.history, it.mapping) = (false, None, mapping);
             })?;
             pool::destroy(&pool.live())?;
             sys::create_subvolume(&pool.live())?;

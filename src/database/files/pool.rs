@@ -111,7 +111,7 @@ pub(super) struct Record {
     /// The highest number of `history` whose snapshot was deleted for lack of room.
     pub(super) last_dropped: u64,
     pub(super) notes: Notes,
-    /// The mapping with which `live` is mounted, for as long as it exists.
+    /// The mapping with which `live` is mounted. On a standby, it is that of the excluded directories.
     pub(super) mapping: Mapping,
     pub(super) diverged: Vec<Diverged>,
     pub(super) bursts: Vec<BeforeBurst>,
@@ -380,7 +380,7 @@ impl Pool {
         })
     }
 
-    fn park_local(&self) -> io::Result<()> {
+    pub(super) fn park_local(&self) -> io::Result<()> {
         let Some(live) = if_there(File::open(self.live()))? else { return Ok(()) };
         for path in self.read(|it| it.notes.local.clone()).keys() {
             if tree::find(&live, Path::new(path))?.is_some_and(|it| it.is_subvolume()) {

@@ -308,12 +308,12 @@ impl Files {
                 let paths = quoted(
                     self.settings.paths.iter().map(|it| Path::new(&it.name)).chain([directory]),
                 );
-                format!("include it with paths = [{paths}]")
+                format!("include it with `paths = [{paths}]`")
             }
             None => "move its files into an ordinary directory of `paths`".to_owned(),
         };
         let advice = format!(
-            "{include}, or accept its loss with outside = [{outside}]. Write that in both agent.toml, and restart the agents"
+            "{include}, or accept its loss with `outside = [{outside}]`. Write that in both agent.toml, and restart the agents"
         );
         Concern::new(ConcernKind::Loss, text, advice)
     }

@@ -117,30 +117,40 @@ impl Files {
                 .iter()
                 .try_for_each(|(name, it)| volume.show((name, it), &live, &mapping, access));
         }
-        let Some(newest) = pool.newest() else { return Ok(()) };
-        let copy = pool.copy(&newest);
+        pool.newest().map_or(Ok(()), |it| self.show_copy(volume, it))
+    }
+
+    fn show_copy(&self, volume: &Volume, newest: CopyId) -> io::Result<()> {
+        let copy = volume.pool.copy(&newest);
         let has = |name: &str| copy.join(in_snapshot(name)).is_dir();
+        let paths = self.settings.paths.iter();
         let missing =
-            self.settings.paths.iter().filter(|it| !volume.has_inside(&it.name) && has(&it.name));
-        for path in Vec::from_iter(missing) {
-            std::fs::create_dir_all(&path.path).about(&path.name)?;
-            volume.place_for(path)?;
-            volume.change_places(|all| {
-                all.get_mut(&path.name).into_iter().for_each(|it| it.is_inside = true)
-            })?;
-            self.change(|it| (it.is_unsealed, it.shown) = (true, None));
-        }
+            Vec::from_iter(paths.filter(|it| !volume.has_inside(&it.name) && has(&it.name)));
         let mounts = super::mounts::Mounts::read()?;
         let own = volume.own_mount(&mounts)?;
-        let inside = volume.inside();
-        if self.status().shown == Some(newest)
-            && inside.values().all(|it| it.cover(&mounts, &own).is_some())
+        if missing.is_empty()
+            && self.status().shown == Some(newest)
+            && volume.inside().values().all(|it| it.cover(&mounts, &own).is_some())
         {
             return Ok(());
         }
         let mapping = self.mapping(volume);
-        for (name, place) in inside.iter().filter(|(name, _)| has(name)) {
-            volume.show((name, place), &copy, &mapping, Access::ReadOnly)?;
+        self.renumber_local(volume, &mapping)?;
+        for path in missing {
+            std::fs::create_dir_all(&path.path).about(&path.name)?;
+            self.take_local_along(volume, &path.name, &volume.place_for(path)?)?;
+            volume.set_inside(&path.name, true)?;
+            self.change(|it| it.is_unsealed = true);
+        }
+        for (name, place) in &volume.inside() {
+            if has(name) {
+                volume.show((name, place), &copy, &mapping, Access::ReadOnly)?;
+            } else if !self.settings.names().contains(name) {
+                // It has left the active host's volume, and a promotion could not mount it.
+                place.set_immutable(false)?;
+                volume.set_inside(name, false)?;
+                volume.hide(place)?;
+            }
         }
         self.status().shown = Some(newest);
         Ok(())

@@ -1,11 +1,11 @@
 //! The source's side: it sends a snapshot whenever something has changed, and one more after its last write.
 
 use std::io;
-use std::path::{Path, PathBuf};
+use std::path::PathBuf;
 use std::sync::Arc;
 use std::time::Duration;
 
-use biplane_model::Address;
+use biplane_model::{Address, MaxLoss};
 use indicatif::HumanBytes;
 use tokio::time::{Instant, sleep, timeout, timeout_at};
 
@@ -17,10 +17,8 @@ use super::stream::Changes;
 use super::sys::{self, Access};
 use super::volume::Volume;
 use super::wire::{self, Ending, Purpose, Reply, Request, Stream, Transfer, Welcome};
-use super::{Files, deep, locked, staging};
+use super::{Files, deep, locked, pace, staging};
 
-/// The shortest time between the starts of two copies, unless a move waits. Each costs the application a commit of its volume.
-const COPY_EVERY: Duration = Duration::from_millis(400);
 /// Time between two signs of life on an idle connection.
 const PING_EVERY: Duration = Duration::from_secs(1);
 /// Delay before the standby is asked again.
@@ -63,6 +61,8 @@ pub(super) struct Sending {
     pub(super) failure: Option<String>,
     pub(super) progress: Option<String>,
     pub(super) deep: Deep,
+    /// Counting this up ends a run of `btrfs send`, whose snapshots cannot be deleted meanwhile.
+    pub(super) round: u64,
 }
 
 /// The directories that are too deep for the stream.
@@ -109,6 +109,7 @@ struct Route {
     volume: Arc<Volume>,
     standby: Address,
     history: Option<u64>,
+    round: u64,
 }
 
 impl Status {
@@ -130,6 +131,7 @@ impl Status {
             history: volume.pool.read(|it| it.history),
             volume,
             standby: entry.other.clone(),
+            round: self.sending.round,
         })
     }
 
@@ -160,8 +162,11 @@ impl Files {
         loop {
             let route = self.until(Status::route).await;
             let has_changed = |status: &Status| {
-                let is_same =
-                    |it: Route| it.history == route.history && it.standby == route.standby;
+                let is_same = |it: Route| {
+                    it.history == route.history
+                        && it.standby == route.standby
+                        && it.round == route.round
+                };
                 (!status.route().is_some_and(is_same)).then_some(())
             };
             tokio::select! {
@@ -280,10 +285,10 @@ impl Files {
         loop {
             let step = match begun {
                 Some(copy) => {
-                    due = copy.at + COPY_EVERY;
-                    self.send_copy(route, &mut link, copy, std::mem::take(&mut arrived))
-                        .await
-                        .map(|()| None)
+                    let sent =
+                        self.send_copy(route, &mut link, copy, std::mem::take(&mut arrived)).await;
+                    due = self.due_after(copy);
+                    sent.map(|()| None)
                 }
                 None => self.begin_or_ping(route, &mut link, due).await,
             };
@@ -294,13 +299,22 @@ impl Files {
         }
     }
 
+    fn due_after(&self, Begun { outgoing, at }: &Begun) -> Instant {
+        let max_loss = self.status().entry.as_ref().map_or(MaxLoss::None, |it| it.max_loss);
+        *at + pace::period(at.elapsed(), outgoing.changes.scattered, max_loss)
+    }
+
     async fn begin_or_ping(
         &self,
         route: &Route,
         link: &mut Link,
         due: Instant,
     ) -> Result<Option<Begun>, Failure> {
-        if timeout(PING_EVERY, self.until(|it| it.sending.is_wanted.then_some(()))).await.is_err() {
+        let is_due = async {
+            self.until(|it| it.sending.is_wanted.then_some(())).await;
+            let _ = timeout_at(due, self.until(|it| it.is_in_a_hurry().then_some(()))).await;
+        };
+        if timeout(PING_EVERY, is_due).await.is_err() {
             wire::send(&mut link.stream, &Request::Ping).await.map_err(Failure::Connection)?;
             let newest: Reply<Option<CopyId>> =
                 wire::receive(&mut link.stream).await.map_err(Failure::Connection)?;
@@ -310,7 +324,6 @@ impl Files {
             self.status().sending.failure = None;
             return Ok(None);
         }
-        let _ = timeout_at(due, self.until(|it| it.is_in_a_hurry().then_some(()))).await;
         let (at, volume, common) = (Instant::now(), Arc::clone(&route.volume), link.common);
         let parent = common.filter(|_| !link.must_send_all);
         let transfer =
@@ -359,13 +372,7 @@ impl Files {
             Deep::Known(places) => Some(places),
             Deep::Unknown => None,
         };
-        // The notes can be older than an edit of `exclude`, and a copy must lack nothing else.
-        let (mut staged, excluded) =
-            (pool.read(|it| it.notes.staging.clone()), self.settings.excluded());
-        staged.retain(|path| {
-            let below = |name: &String| Path::new(path).strip_prefix(pool::in_snapshot(name)).ok();
-            volume.inside().keys().filter_map(below).any(|it| excluded.is_match(it))
-        });
+        let staged = self.staged(volume);
         let is_flat = known.as_ref().is_some_and(Vec::is_empty);
         if is_flat && staged.is_empty() {
             pool.take(copy, &pool.live())?;

@@ -1,5 +1,6 @@
 //! The sets of files that a host keeps: it lists them, brings them back, and deletes them.
 
+use std::collections::BTreeSet;
 use std::ffi::OsString;
 use std::fs::{self, File};
 use std::io;
@@ -58,16 +59,20 @@ fn shown_name(path: &Path) -> String {
     Path::new("/").join(path.strip_prefix(FILES).unwrap_or(path)).display().to_string()
 }
 
-/// Calls `visit` with what a snapshot has and `base` lacks, or has in another version.
+/// Calls `visit` with what a snapshot has and `base` lacks, or has in another version. The `staged` directories do not count.
 pub(super) fn differences(
     snapshot: &Path,
     base: Option<&Path>,
+    staged: &BTreeSet<String>,
     mut visit: impl FnMut(&Path, &Found) -> io::Result<()>,
 ) -> io::Result<()> {
     let (root, base) = (File::open(snapshot)?, base.map(File::open).transpose()?);
     tree::walk(&root, |path, found| {
         // A snapshot has an empty directory with the inode 2 in place of an excluded one.
         if !path.starts_with(FILES) || found.is_subvolume() || found.0.stx_ino == 2 {
+            return Ok(Next::Skip);
+        }
+        if path.to_str().is_some_and(|it| staged.contains(it)) {
             return Ok(Next::Skip);
         }
         let other = base.as_ref().map(|it| tree::find(it, path)).transpose()?.flatten();
@@ -242,6 +247,7 @@ impl Files {
                 differences(
                     &volume.pool.copy(copy),
                     Self::base_of(&volume, *copy).as_deref(),
+                    &self.staged(&volume),
                     note,
                 )?;
             }
@@ -282,7 +288,7 @@ impl Files {
             return Ok(false);
         }
         let (base, mut has_own) = (base.map(|it| volume.pool.copy(&it)), false);
-        differences(&volume.pool.live(), base.as_deref(), |_, found| {
+        differences(&volume.pool.live(), base.as_deref(), &self.staged(volume), |_, found| {
             has_own |= !found.is_directory();
             self.check_running()
         })?;
@@ -466,7 +472,12 @@ impl Files {
 
     /// Returns a read-only snapshot with only the files that a restore may add. The active plane has had all other
     /// files of a diverged set, and may have deleted them on purpose.
-    fn select(volume: &Volume, set: &Set, mapping: &super::owners::Mapping) -> io::Result<CopyId> {
+    fn select(
+        &self,
+        volume: &Volume,
+        set: &Set,
+        mapping: &super::owners::Mapping,
+    ) -> io::Result<CopyId> {
         let (pool, id) = (&volume.pool, CopyId { time: now().0, history: 0, number: 0 });
         let draft = pool.work("selection");
         pool::destroy(&draft)?;
@@ -477,6 +488,7 @@ impl Files {
                 differences(
                     &pool.copy(copy),
                     Self::base_of(volume, *copy).as_deref(),
+                    &self.staged(volume),
                     |path, _| add(&from, &to, path).map(drop),
                 )?;
             }
@@ -517,7 +529,7 @@ impl Files {
         let (own, set) = (Arc::clone(&volume), set.clone());
         let selected = self.blocking(move |files| {
             let of_live = own.pool.read(|it| it.is_source.then(|| it.mapping.clone()));
-            Self::select(&own, &set, &of_live.unwrap_or_else(|| files.mapping(&own)))
+            files.select(&own, &set, &of_live.unwrap_or_else(|| files.mapping(&own)))
         });
         let copy = selected.await?;
         let snapshot = volume.pool.work(&copy.name());

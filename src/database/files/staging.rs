@@ -8,8 +8,11 @@ use std::path::Path;
 
 use rustix::fs::futimens;
 
+use super::Files;
 use super::mirror::{path_of, times_of};
+use super::pool::in_snapshot;
 use super::tree::{self, Found, open_below};
+use super::volume::Volume;
 
 /// The words in the names of such directories. Their content ends with a move, so each word must say that it is disposable.
 const WORDS: [&str; 3] = ["temp", "temporary", "tmp"];
@@ -18,6 +21,20 @@ const WORDS: [&str; 3] = ["temp", "temporary", "tmp"];
 pub(super) fn is_staging(path: &Path) -> bool {
     let path = path.to_string_lossy().to_lowercase();
     path.split(|it: char| !it.is_alphabetic()).any(|it| WORDS.contains(&it))
+}
+
+impl Files {
+    /// Returns such directories by their paths in a snapshot.
+    pub(super) fn staged(&self, volume: &Volume) -> BTreeSet<String> {
+        let (excluded, inside) = (self.settings.excluded(), volume.inside());
+        let mut staged = volume.pool.read(|it| it.notes.staging.clone());
+        // The notes can be older than an edit of `exclude`, and a copy must lack nothing else.
+        staged.retain(|path| {
+            let below = |name: &String| Path::new(path).strip_prefix(in_snapshot(name)).ok();
+            inside.keys().filter_map(below).any(|it| excluded.is_match(it))
+        });
+        staged
+    }
 }
 
 /// Empties these directories of a writable snapshot. One that cannot be emptied is copied, which loses nothing.

@@ -75,6 +75,8 @@ pub(super) struct Status {
     pub(super) is_unsealed: bool,
     /// Why the directories did not move into a volume by themselves.
     pub(super) not_moved: Option<String>,
+    /// Whether a copy to this host has just failed for lack of room.
+    pub(super) lacks_room: bool,
     pub(super) unwritable: Option<String>,
     pub(super) reach: Reach,
     pub(super) concerns: BTreeMap<Topic, Vec<Concern>>,

@@ -23,6 +23,8 @@ const XATTR_DATA: u16 = 14;
 const PATH: u16 = 15;
 const PATH_TO: u16 = 16;
 const PATH_LINK: u16 = 17;
+const FILE_OFFSET: u16 = 18;
+const DATA: u16 = 19;
 
 /// The tags of an ACL's entries for a user and a group other than the file's own.
 const ACL_USER: u16 = 2;
@@ -35,11 +37,15 @@ pub(super) struct Changes {
     /// Whether a new link may lead out of the volume.
     pub(super) has_outward_link: bool,
     pub(super) has_long_path: bool,
+    /// The number of writes that do not go on where the last one to their file has ended, as those of a database.
+    pub(super) scattered: u64,
     created: u64,
     written: u64,
     linked: u64,
     unlinked: u64,
     last_written: Vec<u8>,
+    /// The end of the last write in that file.
+    written_until: Option<u64>,
     /// The start of a command whose end has not arrived.
     unread: Vec<u8>,
     has_begun: bool,
@@ -94,6 +100,17 @@ impl Changes {
                 (WRITE, PATH) if self.last_written != value => {
                     self.written += 1;
                     value.clone_into(&mut self.last_written);
+                    self.written_until = None;
+                }
+                (WRITE, FILE_OFFSET) => {
+                    let offset = value.first_chunk().copied().map(u64::from_le_bytes);
+                    self.scattered +=
+                        u64::from(self.written_until.is_some() && self.written_until != offset);
+                    self.written_until = offset;
+                }
+                (WRITE, DATA) => {
+                    self.written_until =
+                        self.written_until.map(|it| it.saturating_add(value.len() as u64));
                 }
                 (SYMLINK, PATH_LINK) => {
                     self.has_outward_link |=
@@ -133,6 +150,21 @@ mod tests {
             [&kind.to_le_bytes(), &(value.len() as u16).to_le_bytes(), *value].concat()
         }));
         [&(body.len() as u32).to_le_bytes()[..], &number.to_le_bytes(), &[0; 4], &body].concat()
+    }
+
+    #[test]
+    fn only_a_jump_within_one_file_is_a_scattered_write() {
+        let write = |path: &str, offset: u64| {
+            let offset = offset.to_le_bytes();
+            command(WRITE, &[(PATH, path.as_bytes()), (FILE_OFFSET, &offset), (DATA, &[0; 10])])
+        };
+        let mut changes = Changes::default();
+        changes.read(&[0; STREAM_HEAD]);
+        changes.read(&[write("upload", 0), write("upload", 10), write("log", 500)].concat());
+        assert_eq!(changes.scattered, 0);
+        changes
+            .read(&[write("db", 0), write("db", 80), write("db", 90), write("db", 200)].concat());
+        assert_eq!(changes.scattered, 2);
     }
 
     proptest! {

@@ -43,8 +43,9 @@ struct Snapshot {
     name: [u8; 4040],
 }
 
-/// `btrfs_ioctl_get_subvol_info_args`, and the places of two of its fields.
+/// `btrfs_ioctl_get_subvol_info_args`, and the places of three of its fields.
 type SubvolumeInfo = [u64; 63];
+const INFO_ID: usize = 0;
 const INFO_FLAGS: usize = 36;
 const INFO_CHANGED_IN: usize = 43;
 
@@ -118,6 +119,7 @@ pub(super) fn snapshot(subvolume: &Path, path: &Path, access: Access) -> io::Res
 /// The state of a subvolume as of the last commit.
 #[derive(Clone, Copy, Debug)]
 pub(super) struct Subvolume {
+    pub(super) id: u64,
     pub(super) is_read_only: bool,
     /// The last transaction that changed one of its files. A snapshot inherits it.
     pub(super) changed_in: u64,
@@ -127,6 +129,7 @@ pub(super) fn subvolume(path: &Path) -> io::Result<Subvolume> {
     let mut info: SubvolumeInfo = [0; 63];
     request::<SUBVOLUME_INFO, _>(File::open(path)?, &mut info)?;
     Ok(Subvolume {
+        id: info[INFO_ID],
         is_read_only: info[INFO_FLAGS] & IS_READ_ONLY != 0,
         changed_in: info[INFO_CHANGED_IN],
     })

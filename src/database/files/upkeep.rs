@@ -1,6 +1,7 @@
 //! Keeps a volume mounted, its image large enough, and its snapshots from filling the disk.
 
 use std::collections::BTreeSet;
+use std::ffi::OsStr;
 use std::io;
 use std::time::Duration;
 
@@ -12,6 +13,7 @@ use super::pool::CopyId;
 use super::sets::differences;
 use super::settings::OwnersBy;
 use super::state::{Attachment, Status, Topic};
+use super::tree::if_there;
 use super::volume::Volume;
 use super::{Files, locked, now, past, sys, wire};
 
@@ -23,6 +25,43 @@ const ROOM_EVERY: Duration = Duration::from_millis(100);
 const REVIEW_EVERY: Duration = Duration::from_secs(5);
 /// A source's snapshots that hold less than this are not worth a copy of everything.
 const HELD_MIN: u64 = 16 << 20;
+/// The longest wait for the room of deleted snapshots. Btrfs frees none in which a process still has a file or directory open.
+const FREED_WITHIN: &str = "20s";
+
+/// Deletes copies, except those that are being sent. Returns the ids of the subvolumes that have gone.
+fn delete_copies<'a>(
+    volume: &Volume,
+    copies: impl Iterator<Item = &'a CopyId>,
+) -> io::Result<Vec<u64>> {
+    let mut deleted = Vec::new();
+    for copy in copies {
+        let subvolume = if_there(sys::subvolume(&volume.pool.copy(copy)))?;
+        match volume.pool.delete(copy) {
+            Ok(()) => deleted.extend(subvolume.map(|it| it.id)),
+            Err(error) if error.kind() == io::ErrorKind::PermissionDenied => {}
+            Err(error) => return Err(error),
+        }
+    }
+    if !deleted.is_empty() {
+        sys::wake_cleaner(&volume.pool.root)?;
+    }
+    Ok(deleted)
+}
+
+/// Waits until the room of these deleted subvolumes is free. Returns whether there are any.
+fn await_room(volume: &Volume, deleted: &[u64]) -> io::Result<bool> {
+    if deleted.is_empty() {
+        return Ok(false);
+    }
+    let ids = Vec::from_iter(deleted.iter().map(u64::to_string));
+    let mut arguments: Vec<&dyn AsRef<OsStr>> =
+        vec![&FREED_WITHIN, &"btrfs", &"subvolume", &"sync", &volume.pool.root];
+    arguments.extend(ids.iter().map(|it| -> &dyn AsRef<OsStr> { it }));
+    if let Err(error) = run("timeout", &arguments) {
+        tracing::debug!(%error, "the room of deleted snapshots is not free yet");
+    }
+    volume.pool.sync().map(|()| true)
+}
 
 impl Files {
     /// Runs until the future is dropped.
@@ -137,34 +176,13 @@ impl Files {
         let sent = copies.iter().filter(|it| Some(it.history) == own).copied();
         let expired = BTreeSet::from_iter(past::expired(&copies, clock).into_iter().chain(sent));
         drop(changing);
-        self.delete_copies(volume, expired.difference(&needed))
-    }
-
-    fn delete_copies<'a>(
-        &self,
-        volume: &Volume,
-        copies: impl Iterator<Item = &'a CopyId>,
-    ) -> io::Result<()> {
-        let mut has_deleted = false;
-        for copy in copies {
-            match volume.pool.delete(copy) {
-                // It is being sent.
-                Err(error) if error.kind() == io::ErrorKind::PermissionDenied => {}
-                deleted => has_deleted |= deleted.map(|()| true)?,
-            }
-        }
-        if has_deleted { sys::wake_cleaner(&volume.pool.root) } else { Ok(()) }
+        delete_copies(volume, expired.difference(&needed)).map(drop)
     }
 
     /// Deletes the oldest part of the past, and waits until its room is free. Returns whether there was any.
     fn give_up_past(&self, volume: &Volume, share: usize) -> io::Result<bool> {
         let past = Vec::from_iter(volume.pool.copies().difference(&self.needed(volume)).copied());
-        self.delete_copies(volume, past.iter().take(past.len().div_ceil(share)))?;
-        if !past.is_empty() {
-            run("btrfs", &[&"subvolume", &"sync", &volume.pool.root])?;
-            volume.pool.sync()?;
-        }
-        Ok(!past.is_empty())
+        await_room(volume, &delete_copies(volume, past.iter().take(past.len().div_ceil(share)))?)
     }
 
     /// Removes a copy that has failed, and what may have made it fail.
@@ -177,7 +195,11 @@ impl Files {
         volume.pool.drop_partial_copies()?;
         sys::wake_cleaner(&volume.pool.root)?;
         match (cause, parent) {
-            (Some(io::ErrorKind::StorageFull), _) => self.give_up_past(volume, 2).map(drop),
+            // Another task makes the room, because a promotion waits for this one.
+            (Some(io::ErrorKind::StorageFull), _) => {
+                self.status().lacks_room = true;
+                Ok(())
+            }
             (Some(io::ErrorKind::PermissionDenied), Some(parent)) => {
                 volume.pool.clear_flags(&parent)
             }
@@ -223,6 +245,12 @@ impl Files {
             };
             return Ok(());
         };
+        if self.status().lacks_room {
+            let made = self.give_up_past(&volume, 2);
+            // The copies that have failed meanwhile did not have that room yet.
+            self.status().lacks_room = false;
+            made?;
+        }
         let room = volume.backing.room()?;
         let makes_way = room.is_tight()
             && !room.is_read_only
@@ -264,16 +292,19 @@ impl Files {
         if !fails(&self.status()) {
             return Ok(false);
         }
+        let deleted = delete_copies(volume, own.iter())?;
+        // A copy that waits for the standby's return ends now, so the next call deletes its snapshots.
+        self.change(|Status { sending, .. }| {
+            (sending.confirmed, sending.quiet_since, sending.is_wanted) = (None, None, true);
+            sending.round += 1;
+        });
+        drop(changing);
+        if !await_room(volume, &deleted)? {
+            return Ok(false);
+        }
         tracing::warn!(
             "the volume is nearly full, so its snapshots are deleted: the next copy sends all files"
         );
-        self.delete_copies(volume, own.iter())?;
-        self.change(|it| {
-            (it.sending.confirmed, it.sending.quiet_since, it.sending.is_wanted) =
-                (None, None, true)
-        });
-        drop(changing);
-        run("btrfs", &[&"subvolume", &"sync", &pool.root])?;
         pool.change(|it| it.last_dropped = last).map(|()| true)
     }
 
@@ -281,7 +312,7 @@ impl Files {
     fn held_by_snapshots(&self, volume: &Volume, copies: &[CopyId]) -> io::Result<u64> {
         let (live, mut bytes) = (volume.pool.live(), 0);
         for copy in copies {
-            differences(&volume.pool.copy(copy), Some(&live), |_, found| {
+            differences(&volume.pool.copy(copy), Some(&live), &BTreeSet::new(), |_, found| {
                 bytes += found.0.stx_blocks * 512;
                 self.check_running()
             })?;

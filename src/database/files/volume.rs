@@ -217,6 +217,12 @@ impl Volume {
         Ok(())
     }
 
+    pub(super) fn set_inside(&self, name: &str, is_inside: bool) -> io::Result<()> {
+        self.change_places(|all| {
+            all.get_mut(name).into_iter().for_each(|it| it.is_inside = is_inside)
+        })
+    }
+
     /// Returns the place of one of `paths`, and adds it to the layout if it is new.
     pub(super) fn place_for(&self, path: &CopiedPath) -> io::Result<Place> {
         if let Some(place) = self.inside().remove(&path.name) {

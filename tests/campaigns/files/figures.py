@@ -56,31 +56,37 @@ def scale(lab, count, binary, samples):
     active = lab.settle("east", seconds=1800)
     print(f"       ready {time.monotonic() - began:.0f} s later")
 
-    lags = []
+    lags, copies = [], []
     for _ in range(samples):
         time.sleep(1.3)
         mark = time.time_ns()
         arrival = subprocess.Popen([*lab.enter("west"), "bash", "-c", ARRIVAL.format(mark=mark)], stdout=subprocess.PIPE)
         changed = float(lab.on("east", CHANGE.format(mark=mark) + "; date +%s.%N"))
         lags.append(float(arrival.communicate()[0]) - changed)
+        copies.append(until("the time of a copy", lambda: lab.group()["database"]["stores"][0].get("copy_ms"), 300) / 1000)
     time.sleep(5)
     began, used = time.monotonic(), [processor_seconds(lab, it) for it in PLANES]
     time.sleep(30 * minutes)
     load = [100 * (processor_seconds(lab, site) - before) / (time.monotonic() - began) for site, before in zip(PLANES, used, strict=True)]
 
-    pauses, copies = [], []
-    for _ in range(max(1, samples // 3)):
+    pauses = []
+    for number in range(max(1, samples // 3)):
+        if number:
+            active = lab.settle(OTHER[active], seconds=1800)
         lab.on(active, f"echo '{CHANGE.format(mark=time.time_ns())}' >> /etc/on-stop")
         lab.biplane(f"switch app --to {OTHER[active]} --wait 280")
         stop, start = (float((lab.dir / "witness" / it).read_text()) for it in ("stop", "start"))
         pauses.append(start - stop)
-        active = lab.settle(OTHER[active], seconds=1800)
-        copies.append(until("the time of a copy", lambda: lab.group()["database"]["stores"][0].get("copy_ms"), 300) / 1000)
     print(
         f"ok     {count} files, {'this build' if has_volume else 'the old release'}: lag {statistics.median(lags):.2f} s "
         f"(at most {max(lags):.2f}); from the stop to the start in a planned move {statistics.median(pauses):.2f} s "
         f"(at most {max(pauses):.2f}); a copy {statistics.median(copies):.2f} s; idle {load[0]:.1f} and {load[1]:.1f} % of a core"
     )
+
+
+def mebibytes_written(lab):
+    """Returns what the active host's disk has taken so far."""
+    return int(lab.on("east", "cat /sys/class/block/$(basename $(findmnt -no SOURCE /srv))/stat").split()[6]) / 2048
 
 
 def bench(lab, data, seconds, report=lambda: ""):
@@ -90,9 +96,11 @@ def bench(lab, data, seconds, report=lambda: ""):
         {as_app} pg_ctl -D {data} -o '-k /run/app -c listen_addresses=' -l /run/app/log start >/dev/null; {as_app} pgbench -qis 20 2>/dev/null""")
     parts, rates = max(1, seconds // 280 + (seconds % 280 > 0)), []
     for _ in range(parts):
+        before = mebibytes_written(lab)
         said = lab.on("east", f"{as_app} pgbench --no-vacuum -c 4 -j 2 -T {seconds // parts}")
         rates.append(float(re.search(r"tps = ([\d.]+)", said)[1]))
-        print(f"       {data}: {rates[-1]:.0f} a second{report()}")
+        written = (mebibytes_written(lab) - before) / (seconds // parts)
+        print(f"       {data}: {rates[-1]:.0f} a second, {written:.0f} MiB/s to the disk{report()}")
     size = int(lab.on("east", f"{as_app} pg_ctl -D {data} stop >/dev/null; du -sm {data}").split()[0])
     return f"{statistics.mean(rates):.0f} transactions a second, {size} MiB of files"
 

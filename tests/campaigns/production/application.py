@@ -194,7 +194,7 @@ def broken_standby(deployment, users):
     expect_nothing_amiss(users, "a move that returns")
     events = "\n".join(it for it in deployment.biplane("events").splitlines() if it not in before)
     require("path-broken" not in events, f"a move that returns must not page:\n{events}")
-    require("keeps crashing" in deployment.biplane("ready app", code=1), "`ready` must name the failed start")
+    require("keeps crashing" in " ".join(deployment.biplane("ready app", code=1).split()), "`ready` must name the failed start")
     lose = "rm /run/biplane-volumes/own-*/*.img; umount /var/lib/gitea /run/biplane-volumes/volume-*"
     deployment.on(standby, f"rm {broken}; systemctl daemon-reload; systemctl stop {AGENT}; {lose}; systemctl start {AGENT}")
     until("the alarm about the volume", lambda: any("not mounted" in it["text"] for it in deployment.get("/v1/alarms")))

@@ -10,6 +10,7 @@ use biplane_model::{
 };
 
 use crate::output::render::{millis, printable, wrapped};
+use crate::output::terminal::{LINE_WIDTH, wrap};
 
 /// Formats a number of transactions, which may be unknown.
 pub(crate) fn transactions(count: Option<u64>) -> String {
@@ -22,8 +23,7 @@ pub(crate) fn transactions(count: Option<u64>) -> String {
 
 /// Formats one indented item, with its further lines indented more.
 pub(super) fn item(text: &str) -> String {
-    // The dummy word makes the first line wrap at the same column as the others.
-    format!("  {}", wrapped(&format!("_ {}", printable(text)), "    ").split_off(2))
+    wrap(&printable(text), LINE_WIDTH - 2, "  ").iter().map(|it| format!("  {it}\n")).collect()
 }
 
 /// Renders a database: the role of each server, the lag, and what a failover would lose.

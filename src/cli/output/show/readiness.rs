@@ -6,7 +6,8 @@ use biplane_model::Verification;
 
 use super::comparison::labelled;
 use super::summary::first_names;
-use crate::output::render::{printable, wrapped};
+use crate::output::render::printable;
+use crate::output::terminal::{LINE_WIDTH, wrap};
 
 /// Maximum number of groups that `status` names as not ready.
 const NOT_READY_SHOWN: usize = 5;
@@ -78,10 +79,8 @@ fn checks(all: &[ReadinessCheck]) -> String {
 pub(crate) fn judged(result: &str, text: &str, next: &str) -> String {
     let start = format!("  {result:<RESULT_WIDTH$}");
     let indent = " ".repeat(start.len());
-    // Pad with a dummy word, so that the first line wraps at the same column as the others.
     let paragraph = |text: &str| {
-        let padding = "_".repeat(indent.len() - 1);
-        wrapped(&format!("{padding} {}", printable(text)), &indent).split_off(indent.len())
+        wrap(&printable(text), LINE_WIDTH - indent.len(), "").join(&format!("\n{indent}")) + "\n"
     };
     let mut lines = start + &paragraph(text);
     if !next.is_empty() {
@@ -147,6 +146,15 @@ mod tests {
             "{text}"
         );
         assert!(text.lines().all(|line| line.chars().count() < 80), "{text}");
+    }
+
+    #[test]
+    fn command_is_never_broken_across_lines() {
+        let command = "`biplane files move-in /etc/biplane/agent.toml`";
+        for words in 0..20 {
+            let text = judged("no", &format!("{}run {command}", "word ".repeat(words)), "");
+            assert!(text.contains(command) && text.lines().all(|it| it.len() < 80), "{text}");
+        }
     }
 
     #[test]
