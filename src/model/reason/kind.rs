@@ -16,6 +16,7 @@ labelled! {
         ApprovedAuthor = "approved_author",
         CatchUpTimedOut = "catch_up_timed_out",
         DatabaseCatchUpTimedOut = "database_catch_up_timed_out",
+        DatabaseConcern = "database_concern",
         DrillFound = "drill_found",
         GatewayStaysAway = "gateway_stays_away",
         GroupHeldByPolicy = "group_held_by_policy",

@@ -15,6 +15,7 @@ sys.path.insert(0, str(Path(__file__).resolve().parents[2]))
 import figures
 import rounds
 import scenarios
+import upgrades
 from lab import Lab
 from pyharness import namespaces, sites
 from pyharness.steps import Failed, binary_or_build, exit_unless_installed, require, run_script
@@ -37,12 +38,12 @@ def run_lab(options):
                     scenarios.ALL[name](lab)
                     print(f"ok     {name} ({time.monotonic() - began:.0f} s)")
                 case "upgrade":
-                    scenarios.upgrade_and_back(lab, options.old)
-                    print(f"ok     an upgrade and the way back ({time.monotonic() - began:.0f} s)")
+                    upgrades.ALL[name](lab, options.old)
+                    print(f"ok     {name} ({time.monotonic() - began:.0f} s)")
                 case "rounds":
                     rounds.prove(lab, int(name), number)
                 case "scale":
-                    figures.scale(lab, int(name), options.old or options.binary, samples=3 if options.old else 12)
+                    figures.scale(lab, int(name), options.old or options.binary, samples=2 if options.old else 12)
                 case "pgbench":
                     figures.pgbench(lab, int(name), number or int(name))
         except Failed as error:
@@ -58,7 +59,7 @@ def run_lab(options):
 def main():
     parser = argparse.ArgumentParser(prog="tests/campaign files")
     parser.add_argument("part", choices=["scenarios", "upgrade", "rounds", "scale", "pgbench"])
-    parser.add_argument("words", nargs="*", help="names of scenarios; or ROUNDS; or FILES; or SECONDS [SECONDS on the plain disk]")
+    parser.add_argument("words", nargs="*", help="names of scenarios or upgrades; or ROUNDS; or FILES; or SECONDS [SECONDS on the plain disk]")
     parser.add_argument("--seed", type=int, default=1)
     parser.add_argument("--jobs", type=int, default=1)
     parser.add_argument("--binary", type=Path)
@@ -74,7 +75,8 @@ def main():
             labs = [[it] for it in words or scenarios.ALL]
         case "upgrade":
             require(options.old, "name the program of 0.4.0 with --old")
-            labs = [["upgrade", "--old", options.old.resolve()]]
+            require(set(words) <= set(upgrades.ALL), f"the upgrades are: {', '.join(upgrades.ALL)}")
+            labs = [[it, "--old", options.old.resolve()] for it in words or upgrades.ALL]
         case "rounds":
             count = int(words[0]) if words else 200
             labs = [[str(len(range(job, count, jobs))), str(options.seed + job)] for job in range(jobs)]

@@ -8,7 +8,7 @@ import time
 
 from application import POSTGRESQL
 from pyharness.sites import OTHER, PLANES
-from pyharness.steps import until
+from pyharness.steps import require, until
 
 FILL = """python3 -c 'import os
 for number in range({count}):
@@ -32,7 +32,9 @@ STAMP = "date +%s.%N > {dir}/witness/{name}"
 
 def processor_seconds(lab, site):
     """Returns the time of the agent, its guard, and their programs."""
-    stats = lab.on(site, "for it in $(pgrep -f '^[^ ]*biplane agent|^rsync|^btrfs'); do cat /proc/$it/stat || true; done")
+    stats = lab.on(site, "for it in $(pgrep -f '^[^ ]* agent |^[^ ]*(rsync|btrfs) '); do cat /proc/$it/stat || true; done")
+    # The agent was started from outside its host, so it has no parent there.
+    require(any(it.rpartition(")")[2].split()[1] == "0" for it in stats.splitlines()), f"the agent of {site} is not among: {stats}")
     return sum(int(it) for line in stats.splitlines() for it in line.rpartition(")")[2].split()[11:15]) / os.sysconf("SC_CLK_TCK")
 
 

@@ -13,7 +13,8 @@ ODD_TREE = r"""cd /srv/app; mkdir -p invoices projects/alpha log cache/deep tmp 
 for n in $(seq 30); do echo "document $n" > projects/alpha/$n; done
 echo 1 > invoices/1; echo old | tee log/east > tmp/upload; echo x > "$(printf 'caf\351')"; echo text > one; ln one two; ln -s one link; mkfifo pipe
 truncate -s 300M sparse; echo end >> sparse; echo secret > fixed; echo other > numbered; chown -hR app:app .; chown 963 numbered
-setfacl -m u:guest:rwx -m d:g:guest:rx invoices; setfattr -n user.colour -v red one; chmod 4750 one; chattr +i fixed"""
+setfacl -m u:guest:rwx -m d:g:guest:rx invoices; setfattr -n user.colour -v red one; chmod 4750 one; chattr +i fixed
+ln one cache/three"""
 DEEP = """python3 -c 'import os
 os.chdir("/srv/app")
 for _ in range(45): os.makedirs("d" * 200, exist_ok=True); os.chdir("d" * 200)
@@ -53,6 +54,7 @@ def start(lab, **options):
 def moves_keep_everything(lab):
     """Owners by name, ACLs, attributes, flags, links, holes and paths beyond 4,096 bytes. Excluded directories stay."""
     lab.on("east", ODD_TREE)
+    lab.on("west", "mkdir -p /srv/app/cache; echo own > /srv/app/cache/west; chown -R app:app /srv/app")
     local = ("/log/", "/cache/", "/tmp/", "numbered")
     before = digest(lab, "east", local)
     start(lab, store='paths = ["/srv/app"]\nexclude = ["/log/", "cache", "tmp", "*.tmp"]')
@@ -75,7 +77,8 @@ def moves_keep_everything(lab):
     expect_same(before, digest(lab, "west", local), "the planned move has changed files")
     require(lab.bytes_to("west") - sent < 1 << 20, "a small change has sent much")
     require(lab.has("west", "! rm /srv/app/fixed 2>/dev/null"), "an immutable file has lost its flag")
-    require(lab.on("west", "cd /srv/app; ls log cache; stat -c %U log").split() == ["cache:", "log:", "app"], "west's logs are not its own")
+    own = lab.on("west", "cd /srv/app; ls log cache; stat -c %U log cache/west").split()
+    require(own == ["cache:", "west", "log:", "app", "app"], f"west's excluded directories are not its own: {own}")
     lab.on("west", "echo new > /srv/app/log/west; setpriv --reuid guest --regid guest --clear-groups touch /srv/app/invoices/by-acl")
     lab.settle("west")
     before = digest(lab, "west", local)
@@ -100,7 +103,8 @@ def moves_keep_everything(lab):
 def sets_come_back(lab):
     """A returning host keeps what only it had. A restore changes nothing that exists, and a roll-back undoes an encryption."""
     lab.on("east", "cd /srv/app; mkdir invoices; for n in $(seq 40); do echo plain $n > invoices/$n; done; echo 1 | tee journal sent db")
-    start(lab)
+    lab.on("east", "mkdir /srv/app/tmp; echo half > /srv/app/tmp/upload")
+    start(lab, store='paths = ["/srv/app"]\nexclude = ["/tmp/"]')
     lab.copied("east")
     lab.cut_link(7471)
     lab.on("east", "cd /srv/app; echo only east >> journal; echo late | tee invoices/late db-journal; sync -f .")
@@ -245,56 +249,41 @@ def power_fails_while_files_are_replaced(lab):
 
 
 def snapshots_never_fill_the_active_host(lab):
-    """The standby is away, so the last common copy keeps data that the application has since deleted."""
+    """The standby goes away during a copy, whose parent keeps data that the application then deletes."""
     start(lab, in_cluster='max_loss = "1m"')
     lab.on("east", "head -c 750M /dev/zero > /srv/app/first")
     lab.copied("east")
-    lab.cut_link(7471)
+    with lab.throttled("west", "16mbit"):
+        lab.on("east", "head -c 30M /dev/urandom > /run/movie; cp /run/movie /srv/app/")
+        until("a long copy", lambda: "of a large copy" in lab.server("east").get("note", ""))
+        lab.filter("add rule ip faults cuts tcp dport 7471 reject with tcp reset")
     until("the copies to fail", lambda: "the last copy failed" in lab.server("east").get("note", ""))
-    lab.on("east", "cd /srv/app; rm first; for n in $(seq 75); do head -c 10M /dev/zero > next-$n; sync -f .; sleep 0.2; done")
+    lab.on("east", "cd /srv/app; rm first movie; for n in $(seq 75); do head -c 10M /dev/zero > next-$n; sync -f .; sleep 0.2; done")
     lab.on("east", "rm /srv/app/next-??")
     lab.heal()
     lab.copied("east")
     expect_same(digest(lab, "east"), digest(lab, "west"), "the standby has not caught up")
 
 
-def upgrade_and_back(lab, old):
-    """`old` is a release that copies with rsync. It runs the controllers throughout."""
-    lab.on("east", "cd /srv/app; mkdir log; echo 1 | tee document log/east; echo 'echo start >> /srv/starts' > /etc/on-start")
-    lab.on("west", "mkdir -p /srv/app/log; echo 1 > /srv/app/log/west")
-    lab.configure(store='paths = ["/srv/app"]\nexclude = ["/log/"]', binary=old)
-    lab.start_agents(old)
+def image_gives_room_back(lab):
+    """Something else fills the host's disk. Power fails just after the image has shrunk."""
+    lab.on("east", "head -c 20M /dev/urandom > /srv/app/movie")
+    start(lab)
+    # An image keeps the room for a move in until ten minutes have passed, or its agent restarts.
+    lab.restart_agent("east")
     lab.settle("east")
-    lab.copied("east")
-    before = digest(lab, "east")
-    for site in "west", "east":
-        lab.restart_agent(site)
-    until("the advice", lambda: f"biplane files move-in {lab.agent_file('east')}" in lab.biplane("ready app", code=1))
-    require(lab.on("east", "cat /srv/starts").split() == ["start"], "the upgrade has restarted the application")
-    lab.files("east", "move-in")
-    expect_same(before, digest(lab, "east"), "the upgrade has changed files")
-    lab.settle("east")
-    lab.switch("west")
-    expect_same(digest(lab, "east", ["/log"]), digest(lab, "west", ["/log"]), "the standby has other files")
-    lab.settle("west")
-    lab.on("west", "echo 2 > /srv/app/document")
-
-    lab.files("west", "move-out")
-    until("the standby to be left alone", lambda: lab.files("east", "move-out"), every=1)
-    for site in PLANES:
-        lab.restart_agent(site, binary=old)
-
-    def is_copied():
-        lab.biplane("database rejoin app --yes", code=None)
-        return lab.on("east", "cat /srv/app/document").strip() == "2"
-
-    until("the old release to copy", is_copied, every=1)
-    lab.settle("west")
-    require(lab.on("east", "ls /srv/app/log").split() == ["east"], "east's excluded directory has changed")
+    size = "stat -c %s /run/biplane-volumes/own-*/*.img"
+    before, large = digest(lab, "east"), int(lab.on("east", size))
+    lab.on("east", "fallocate -l $(($(df --output=avail /srv | tail -1) - 20000))K /srv/junk")
+    until("the image to shrink", lambda: int(lab.on("east", size)) < large - (100 << 20), every=0.02)
+    lab.lose_power("east")
+    lab.power_on("east")
+    until("the volume", lambda: lab.has("east", "test -e /srv/app/movie"))
+    expect_same(before, digest(lab, "east"), "the smaller image has other files")
 
 
 def nothing_is_promised_beyond_the_copy(lab):
-    """A link, a mount and a subvolume each fail `ready`, until the line of the advice includes or accepts them."""
+    """A link, a mount and a subvolume each fail `ready`, until the line of the advice includes or accepts them. A path can leave again."""
     start(lab)
     lab.on("east", "mkdir /srv/uploads /srv/app/videos; echo photo > /srv/uploads/1; ln -s /usr/share /srv/app/software")
     lab.copied("east")
@@ -315,10 +304,51 @@ def nothing_is_promised_beyond_the_copy(lab):
     lab.settle("west")
     expect(lab.on("east", "cat /srv/app/videos/1"), "film")
 
+    for site in PLANES:
+        lab.write_agent(site, 'paths = ["/srv/app"]\noutside = ["/srv/app/videos", "/srv/uploads"]')
+        lab.restart_agent(site)
+    until("the warning", lambda: "has left `paths`" in lab.concerns("west") and lab.runs_on("west"))
+    lab.files("west", "move-out")
+    until("`ready` to fail", lambda: "move-in" in lab.biplane("ready app", code=1))
+    expect(lab.biplane("switch app --to east", code=1), "is not in a volume", "repair that first")
+    lab.files("west", "move-in")
+    lab.copied("west")
+    lab.settle("west")
+    lab.switch("east")
+    lab.on("east", "touch /srv/app/new /srv/uploads/new")
+
+
+def owners_outlast_a_volume(lab):
+    """The files move out and in on the host that has other numbers: first with the same volume, and then with a new one."""
+    lab.on("east", "cd /srv/app; mkdir log; echo 1 | tee log/east $(seq 20); chown -R app:app .")
+    start(lab, store='paths = ["/srv/app"]\nexclude = ["/log/"]')
+    lab.copied("east")
+    time.sleep(2.5)
+    lab.on("east", "cd /srv/app; rm 1?; sync -f .")
+    lab.copied("east")
+    past = max((it for it in lab.sets("past") if it.get("count")), key=lambda it: it["id"])["id"]
+    lab.switch("west")
+    lab.settle("west")
+    lab.files("west", "move-out")
+    lab.files("west", "move-in")
+    lab.files("west", "roll-back", past)
+    require(lab.on("west", "stat -c %U /srv/app/10").strip() == "app", "the roll-back has changed an owner")
+
+    lab.files("west", "move-out")
+    lab.files("west", "discard", "volume")
+    lab.files("west", "move-in")
+    lab.copied("west")
+    lab.settle("west")
+    lab.switch("east")
+    owners = lab.on("east", "cd /srv/app; stat -c %U 10 log log/east").split()
+    require(owners == ["app"] * 3, f"the owners of a file, an excluded directory and its file are {owners}")
+
 
 def large_copy_survives_resets_and_a_full_standby(lab):
     """The image grows. The past makes way for a copy, and one that cannot fit changes nothing."""
     start(lab, in_cluster='max_loss = "1m"')
+    # Btrfs never frees the copy in which somebody's shell stays.
+    lab.on("west", "cd /srv/app; setsid -f sleep 4321 >/dev/null 2>&1")
     sent = lab.bytes_to("west")
     with lab.throttled("west", "24mbit"):
         lab.on("east", "head -c 20M /dev/urandom > /srv/app/movie")
@@ -438,7 +468,9 @@ ALL = {
         running_application_moves_in,
         power_fails_while_files_are_replaced,
         snapshots_never_fill_the_active_host,
+        image_gives_room_back,
         nothing_is_promised_beyond_the_copy,
+        owners_outlast_a_volume,
         large_copy_survives_resets_and_a_full_standby,
         copies_go_on_whatever_the_stream_cannot_carry,
         device_and_hosts_own_btrfs,

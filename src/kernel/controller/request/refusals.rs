@@ -99,7 +99,9 @@ fn classify(reason: &RefusalReason) -> (RefusalKind, &'static str) {
 }
 
 fn advice_on_holds(holds: &[Hold]) -> &'static str {
-    let is_unmeasured = |hold: &Hold| matches!(hold, Hold::TargetLacksData(why) if why.is_kind(ReasonKind::LagUnmeasured));
+    let lacks_data_by = |kind: ReasonKind| {
+        holds.iter().any(|hold| matches!(hold, Hold::TargetLacksData(why) if why.is_kind(kind)))
+    };
     if holds.iter().any(|hold| matches!(hold, Hold::Follows(_))) {
         "switch the group that it follows: both then move"
     } else if holds.iter().any(|hold| matches!(hold, Hold::FollowerNotUp(_))) {
@@ -110,8 +112,11 @@ fn advice_on_holds(holds: &[Hold]) -> &'static str {
     } else if holds.iter().any(|hold| matches!(hold, Hold::TargetDrained(_))) {
         "allow the plane as a target again with `biplane include PLANE`; `biplane status` shows who excluded it. To \
              switch anyway: --forced --to PLANE"
-    } else if holds.iter().any(is_unmeasured) {
+    } else if lacks_data_by(ReasonKind::LagUnmeasured) {
         "repair the group's `replication` program. To switch without knowing how many writes are lost: \
+         --forced --to PLANE --accept-loss any"
+    } else if lacks_data_by(ReasonKind::DatabaseConcern) {
+        "repair that first, because the standby does not get this data by itself. To switch anyway and lose it: \
          --forced --to PLANE --accept-loss any"
     } else if holds.iter().any(|hold| matches!(hold, Hold::TargetLacksData(_))) {
         "wait until the standby has caught up; `biplane status` shows it. To switch anyway and lose the missing \
