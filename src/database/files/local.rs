@@ -94,6 +94,7 @@ impl Files {
             Ok(renameat_with(CWD, &draft, CWD, &parked, RenameFlags::EXCHANGE)?)
         };
         let replaced = replace();
-        replaced.and(pool::destroy(&draft))
+        pool::destroy(&draft)?;
+        replaced
     }
 }

@@ -111,6 +111,10 @@ impl Status {
         self.is_active() && self.writes == Writes::Open
     }
 
+    pub(super) fn fails_to_copy(&self) -> bool {
+        self.source().is_some() && !self.is_following && self.sending.failure.is_some()
+    }
+
     fn fork_id(&self) -> Option<String> {
         self.source()?.pool.read(|it| it.history).map(history_name)
     }

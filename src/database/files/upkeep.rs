@@ -251,6 +251,12 @@ impl Files {
             self.status().lacks_room = false;
             made?;
         }
+        // Btrfs shows writes as used room only after a commit, and without copies, that comes twice a minute.
+        if self.status().fails_to_copy()
+            && let Err(error) = volume.pool.sync()
+        {
+            tracing::debug!(%error, "the volume's room may be smaller than it shows");
+        }
         let room = volume.backing.room()?;
         let makes_way = room.is_tight()
             && !room.is_read_only
@@ -278,18 +284,16 @@ impl Files {
     /// has everything, so they go only if that helps. Returns whether they did.
     fn give_up_parent(&self, volume: &Volume) -> io::Result<bool> {
         let pool = &volume.pool;
-        let fails =
-            |it: &Status| it.source().is_some() && !it.is_following && it.sending.failure.is_some();
         let diverged = pool.read(|it| Vec::from_iter(it.diverged.iter().map(|it| it.copy)));
         let own = Vec::from_iter(pool.copies().into_iter().filter(|it| !diverged.contains(it)));
         if own.is_empty()
-            || !fails(&self.status())
+            || !self.status().fails_to_copy()
             || self.held_by_snapshots(volume, &own)? < HELD_MIN
         {
             return Ok(false);
         }
         let (changing, last) = (locked(&self.changing), pool.next_number() - 1);
-        if !fails(&self.status()) {
+        if !self.status().fails_to_copy() {
             return Ok(false);
         }
         let deleted = delete_copies(volume, own.iter())?;

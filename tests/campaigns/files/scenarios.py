@@ -258,7 +258,7 @@ def snapshots_never_fill_the_active_host(lab):
         until("a long copy", lambda: "of a large copy" in lab.server("east").get("note", ""))
         lab.filter("add rule ip faults cuts tcp dport 7471 reject with tcp reset")
     until("the copies to fail", lambda: "the last copy failed" in lab.server("east").get("note", ""))
-    lab.on("east", "cd /srv/app; rm first movie; for n in $(seq 75); do head -c 10M /dev/zero > next-$n; sync -f .; sleep 0.2; done")
+    lab.on("east", "cd /srv/app; rm first movie; for n in $(seq 75); do head -c 10M /dev/zero > next-$n; sleep 0.2; done")
     lab.on("east", "rm /srv/app/next-??")
     lab.heal()
     lab.copied("east")
