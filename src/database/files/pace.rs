@@ -12,9 +12,9 @@ use biplane_model::MaxLoss;
 const COPY_EVERY: Duration = Duration::from_millis(400);
 /// A copy with this many scattered writes is followed by a rest.
 const SCATTERED: u64 = 100;
-/// Such copies run for one of this many parts of the time.
+/// The next copy then starts after this multiple of the time that the last one took.
 const TIME_PARTS: u32 = 4;
-/// The rest ends after one of this many parts of `max_loss`, so that the guarantee never depends on it.
+/// It starts no later than `max_loss` divided by this, so that a rest adds little to the lag that ends the guarantee.
 const LOSS_PARTS: u32 = 10;
 
 /// Returns the time from the start of a copy until the next may start.

@@ -128,7 +128,7 @@ impl Status {
     }
 }
 
-/// What a source knows about its position without asking the file system.
+/// The position of a source, as far as it is known without asking the file system.
 enum Known {
     Position(Option<u64>),
     /// That snapshot's number, if nothing has changed since.

@@ -30,7 +30,7 @@ const DATA: u16 = 19;
 const ACL_USER: u16 = 2;
 const ACL_GROUP: u16 = 8;
 
-/// What a stream has contained so far.
+/// The changes that a stream has contained so far.
 #[derive(Debug, Default)]
 pub(super) struct Changes {
     pub(super) owners: Numbers,
