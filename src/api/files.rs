@@ -9,7 +9,7 @@ use biplane_kernel::controller::{Action, SwitchKind, SwitchRequest};
 use biplane_kernel::lease::{FilesQuestion, OrderWish};
 use biplane_kernel::ledger::RULESET;
 use biplane_kernel::policy::Mode;
-use biplane_model::{DATABASE_TEXT, EngineKind, FilesAnswer, PlaneName};
+use biplane_model::{DATABASE_TEXT, FilesAnswer, PlaneName};
 use serde::{Deserialize, Serialize};
 
 use super::ApiState;
@@ -50,8 +50,29 @@ pub struct FilesAnswers {
 #[cfg_attr(feature = "schemas", derive(schemars::JsonSchema))]
 #[serde(deny_unknown_fields)]
 pub struct HandOverBody {
-    /// The plane of the host that shuts down.
+    /// The plane of the agent that asks.
     pub plane: PlaneName,
+    #[serde(default)]
+    pub cause: HandOverCause,
+}
+
+/// Why an agent asks for a planned move.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schemas", derive(schemars::JsonSchema))]
+#[serde(rename_all = "kebab-case")]
+pub enum HandOverCause {
+    #[default]
+    Shutdown,
+    Update,
+}
+
+impl std::fmt::Display for HandOverCause {
+    fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+        f.write_str(match self {
+            Self::Shutdown => "shuts down",
+            Self::Update => "runs a database server whose program an update has replaced",
+        })
+    }
 }
 
 /// `POST /v1/groups/{name}/files`.
@@ -117,7 +138,7 @@ pub(super) async fn hand_over(
     payload: Payload,
 ) -> Result<Response, Problem> {
     let group = group_name(&state, &name)?;
-    let HandOverBody { plane } = payload.json(BODY_BYTES).await?;
+    let HandOverBody { plane, cause } = payload.json(BODY_BYTES).await?;
     let view = local_view(&state)?;
     let refusal = |why: String| {
         Problem::new(
@@ -129,12 +150,8 @@ pub(super) async fn hand_over(
     let config = view.ledger.config().ok_or_else(super::command::just_started)?;
     let settings =
         config.groups.get(&group).ok_or_else(|| no_such("group", &name, "/v1/groups"))?;
-    let has_files = settings
-        .database
-        .iter()
-        .any(|it| it.stores().any(|(_, it)| it.engine == EngineKind::Files));
-    if !has_files || settings.policy.mode != Mode::Auto {
-        return Err(refusal(format!("{group} has no files, or does not fail over by itself")));
+    if settings.database.is_none() || settings.policy.mode != Mode::Auto {
+        return Err(refusal(format!("{group} has no store, or does not fail over by itself")));
     }
     let route = view.ledger.routes().get(&group).filter(|it| it.plane == plane);
     let (Some(route), Some(to)) = (route, config.other_plane(&plane)) else {
@@ -147,7 +164,7 @@ pub(super) async fn hand_over(
         to: Some(to.clone()),
         kind: SwitchKind::Planned,
         epoch: Some(route.epoch),
-        reason: format!("its host on {plane} shuts down"),
+        reason: format!("its host on {plane} {cause}"),
         idempotency_key: principal.key.clone(),
         group,
         accept_loss: None,

@@ -96,7 +96,7 @@ pub use database::{MaintenanceBody, RejoinBody, StandbyBody};
 pub use drill::{DrillBegun, DrillBody};
 pub use evacuation::{EvacuateBody, EvacuationBegun, EvacuationPlan};
 pub use events::EventsBody;
-pub use files::{FilesAnswers, FilesBody, HandOverBody};
+pub use files::{FilesAnswers, FilesBody, HandOverBody, HandOverCause};
 pub use holder::{
     LeasesBody, ProcessesBody, RegisterBody, RenewBody, ReturnBody, StoresReportBody,
 };

@@ -188,6 +188,11 @@ pub trait Engine: fmt::Debug + Send + Sync {
         None
     }
 
+    /// Returns whether the server still runs a program that an update has replaced.
+    fn runs_replaced_program(&self) -> bool {
+        false
+    }
+
     /// Returns the directories on this host in which the server writes its data.
     fn directories(&self) -> Vec<PathBuf>;
 

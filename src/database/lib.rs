@@ -12,6 +12,7 @@ mod engine;
 pub mod files;
 mod login;
 pub mod mysql;
+mod packages;
 pub mod patroni;
 pub mod postgresql;
 mod replay;

@@ -5,8 +5,10 @@ use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 
 use arc_swap::ArcSwapOption;
+use biplane_kernel::controller::limits::REQUESTS_FINISH_BEFORE_RESTART;
 use biplane_kernel::ledger::limits::USERS_HELD_FOR_RESTART;
 use biplane_model::UserHold;
+use futures_util::future::BoxFuture;
 use tokio::sync::{OwnedSemaphorePermit, Semaphore, watch};
 use tokio::time::{Instant, sleep, timeout};
 use tokio_util::sync::{CancellationToken, DropGuard};
@@ -23,8 +25,20 @@ pub(super) struct Hold {
     room: Semaphore,
     /// Each running request has a clone.
     running: Arc<()>,
-    /// Whether the route's database is about to stop.
+    /// Whether the route's database or application is about to stop.
     is_stopping: watch::Sender<bool>,
+    closing: watch::Sender<Closing>,
+}
+
+/// The responses that are closed, because the application would wait for them before it stops.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord)]
+pub(super) enum Closing {
+    #[default]
+    Nothing,
+    /// Event streams and tunnels, whose clients connect again.
+    Streams,
+    /// Also any response of unknown length that has not ended in the time for running requests.
+    Endless,
 }
 
 /// The traffic on a connection, as far as it shows that a session is idle.
@@ -77,8 +91,8 @@ impl Running {
 
 impl Default for Hold {
     fn default() -> Self {
-        let (order, queue, running, is_stopping) = Default::default();
-        Self { order, queue, room: Semaphore::new(limits::HELD), running, is_stopping }
+        let (order, queue, running, is_stopping, closing) = Default::default();
+        Self { order, queue, room: Semaphore::new(limits::HELD), running, is_stopping, closing }
     }
 }
 
@@ -94,7 +108,9 @@ impl Hold {
         if order.as_ref().map(|it| it.id) == wanted.map(|it| it.id) {
             return;
         }
-        let Some(UserHold { id, after_ms, for_ms }) = wanted else { return *order = None };
+        let Some(UserHold { id, after_ms, for_ms, closes_streams }) = wanted else {
+            return *order = None;
+        };
         let (this, queue, ended) =
             (Arc::clone(self), Arc::new(Semaphore::new(0)), CancellationToken::new());
         if after_ms == 0 {
@@ -110,7 +126,10 @@ impl Hold {
                 sleep(after).await;
                 this.queue.store(Some(Arc::clone(&queue)));
                 usually_running = this.running();
-                if is_database {
+                if closes_streams {
+                    this.closing.send_replace(Closing::Streams);
+                }
+                if is_database || closes_streams {
                     this.is_stopping.send_replace(true);
                     sleep(limits::SESSION_IDLE).await;
                 }
@@ -118,10 +137,18 @@ impl Hold {
                 on_drained();
                 std::future::pending::<()>().await;
             };
+            let closing = async {
+                sleep(after + REQUESTS_FINISH_BEFORE_RESTART).await;
+                if closes_streams {
+                    this.closing.send_replace(Closing::Endless);
+                }
+            };
+            let holding = futures_util::future::join(holding, closing);
             // The gateway has its own time limit, so users are released even if no controller
             // answers.
             let _ = timeout(after + longest, ended.run_until_cancelled(holding)).await;
             this.is_stopping.send_replace(false);
+            this.closing.send_replace(Closing::Nothing);
             this.release(&queue, usually_running).await;
         });
     }
@@ -151,6 +178,16 @@ impl Hold {
                 }
             }
         }
+    }
+
+    /// Completes when responses of this kind must end.
+    pub(super) fn closes(&self, kind: Closing) -> BoxFuture<'static, ()> {
+        let mut closing = self.closing.subscribe();
+        Box::pin(async move {
+            if closing.wait_for(|it| *it >= kind).await.is_err() {
+                std::future::pending().await
+            }
+        })
     }
 
     /// Returns the ID of the hold, if the requests from before it have finished.

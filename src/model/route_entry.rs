@@ -93,6 +93,9 @@ pub struct UserHold {
     pub after_ms: u64,
     /// Its longest duration, in milliseconds.
     pub for_ms: u64,
+    /// Whether the application is about to stop, and would wait for its streams and tunnels to end.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub closes_streams: bool,
 }
 
 #[expect(clippy::trivially_copy_pass_by_ref, reason = "serde passes a reference")]

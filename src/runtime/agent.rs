@@ -13,6 +13,7 @@ mod guard;
 mod hand_over;
 mod hooks;
 mod isolation;
+mod late_units;
 mod listen;
 mod reload;
 mod responder;
@@ -29,26 +30,29 @@ use biplane_io::agent::{AgentStoreError, FenceStore, NoCgroup, PeerKey, Watchdog
 use biplane_io::packet_filter::{GateError, KernelGate};
 use biplane_io::telemetry::Metrics;
 use biplane_kernel::lease::{
-    Agent, AgentInput, AgentOutput, Holder, HookKind, LeaseEntry, PeerRequest, Run,
+    Agent, AgentInput, AgentOutput, Holder, HookKind, LeaseEntry, LeaseRecord, PeerRequest,
+    ProcessState, Run,
 };
 use biplane_model::{Concern, ConcernKind, Epoch, GroupName, HolderName, Moment};
 use biplane_net::identity::IdentityError;
 
 use crate::config::AgentSettings;
-use database::{Extent, LeaseRecords, PeerAsker};
+use database::{Extent, PeerAsker};
 pub use database::{PreflightError, preflight};
 use disk::DiskWatch;
 pub use files::FileStore;
 use files::Pauser;
-use group::{Groups, PlannedStop};
+use futures_util::FutureExt as _;
+use group::{Groups, Stop};
 use guard::GuardKeeper;
-pub use guard::{GuardCommand, run_guard};
+pub use guard::{GuardInput, run_guard};
 pub use hand_over::hand_over;
 use hooks::{HookOrder, HookRunner};
 use listen::listen;
 use reload::Addition;
 pub use reload::AgentSource;
 use responder::{AgentResponder, Held};
+use tokio::signal::unix::{SignalKind, signal};
 use tokio::sync::{mpsc, watch};
 use tokio_util::sync::CancellationToken;
 use tokio_util::task::TaskTracker;
@@ -102,8 +106,8 @@ pub enum AgentError {
     },
 }
 
-/// Runs an agent until `stop` is cancelled. It then stops its services, and returns once none is
-/// running. Only a primary keeps running, under its guard, for the agent's next process.
+/// Runs an agent until `stop` is cancelled. Its services then keep running under the guard, for the
+/// agent's next process. After SIGINT or `systemctl stop`, it stops those without a database before it returns.
 ///
 /// On SIGHUP, the agent takes up the groups that were added to its file. `metrics` is the process's
 /// recorder, if it has one.
@@ -114,8 +118,7 @@ pub fn run(
     stop: CancellationToken,
 ) -> crate::Process<'static, AgentError> {
     Box::pin(async move {
-        let guard = (source.guard)(&source.path, &source.text);
-        let running = RunningAgent::start(settings.clone(), guard, metrics).await?;
+        let running = RunningAgent::start(settings.clone(), &source, metrics).await?;
         let (sender, additions) = mpsc::channel(1);
         let (mut file, path) = (running.file.subscribe(), source.path.clone());
         running.spawn(async move {
@@ -147,10 +150,9 @@ struct RunningAgent {
     responder: Arc<AgentResponder>,
     /// The last lease table.
     leases: Option<BTreeMap<GroupName, LeaseEntry>>,
-    /// Cancelled when a guard with further databases takes over.
+    /// Cancelled when a guard with further groups takes over.
     guard_replaced: CancellationToken,
     disk: DiskWatch,
-    records: LeaseRecords,
     peers: BTreeMap<GroupName, Arc<PeerAsker>>,
     watchdog: Arc<AgentWatchdog>,
     gate: Option<KernelGate>,
@@ -170,23 +172,17 @@ struct RunningAgent {
 impl RunningAgent {
     async fn start(
         settings: AgentSettings,
-        guard: GuardCommand,
+        source: &AgentSource,
         metrics: Option<Metrics>,
     ) -> Result<Self, AgentError> {
         let settings = Arc::new(settings);
         let kept = FenceStore::open(&settings.data_dir)?;
         let hooks = Arc::new(HookRunner::open(Arc::clone(&settings)).await?);
         let groups = group::open(&settings, &hooks, |_| true);
-        let keeper = if settings.databases.is_empty() {
-            None
-        } else {
-            Some(GuardKeeper::start(guard).await)
-        };
         let mut started = Self::start_with(kept, hooks, &groups, metrics).await;
-        match (&mut started, keeper) {
-            (Ok(agent), Some(keeper)) => agent.keep_guard(keeper),
-            (Ok(_), None) => {}
-            (Err(why), _) => {
+        match &mut started {
+            Ok(agent) => agent.start_guard(Arc::clone(&settings), source, &groups).await,
+            Err(why) => {
                 // This process held the lock on the data directory, so no other agent would stop
                 // services left by an earlier run.
                 tracing::error!(
@@ -227,13 +223,15 @@ impl RunningAgent {
         }
         // Its first turn has only asked for the next.
         while machine.poll().is_some() {}
-        groups
-            .keys()
-            .for_each(|group| add_to_machine(&mut machine, group, &settings, &held, &kept));
+        let unmanaged = find_unmanaged(groups).await;
+        for group in groups.keys() {
+            add_to_machine(&mut machine, group, &settings, &held, &kept);
+        }
+        unmanaged.iter().for_each(|group| machine.spare_processes(group));
         machine.handle(now, AgentInput::TimePassed);
-        for group in held.databases.keys() {
+        for group in groups.keys() {
             let Some(right) = machine.right(group, now) else { continue };
-            tracing::info!(%group, epoch = %right.epoch, "this agent takes over the running primary");
+            tracing::info!(%group, epoch = %right.epoch, "this agent takes over the running service");
             if let Some(gate) = &gate {
                 gate.starts(&(group.clone(), settings.plane.clone()), Some(right.epoch));
             }
@@ -278,10 +276,8 @@ impl RunningAgent {
         tasks.spawn(end.clone().run_until_cancelled_owned(reloaded));
         let tests = disk.clone().keep_testing(settings.data_dir.clone());
         tasks.spawn(end.clone().run_until_cancelled_owned(tests));
-        if let Some(why) = GuardKeeper::dies_with_agent().filter(|_| !held.databases.is_empty()) {
-            tracing::warn!(
-                "the guard cannot outlive this agent, so a restart stops the primary: {why}"
-            );
+        if let Some(why) = GuardKeeper::children_die().filter(|_| !groups.is_empty()) {
+            tracing::warn!("a restart of this agent stops its services: {why}");
         }
         tracing::info!(holder = %holder, plane = %settings.plane, "the agent has started: it runs the fence hooks first");
         let mut agent = Self {
@@ -308,7 +304,6 @@ impl RunningAgent {
             leases: None,
             guard_replaced: CancellationToken::new(),
             disk,
-            records: LeaseRecords::default(),
             peers: BTreeMap::new(),
             watchdog,
             gate,
@@ -327,7 +322,7 @@ impl RunningAgent {
 
     fn spawn_tasks_of(&mut self, groups: &Groups) {
         for (name, group) in groups {
-            self.spawn(Arc::clone(group).keep_guarding());
+            self.spawn(Arc::clone(group).keep_tending());
             let Some((database, key)) = group.database.as_ref().zip(self.held.key.clone()) else {
                 continue;
             };
@@ -338,6 +333,11 @@ impl RunningAgent {
             );
             self.spawn(Arc::clone(database).keep_reviewing());
             self.spawn(Arc::clone(database).keep_tending());
+            self.spawn(hand_over::keep_updating(
+                Arc::clone(&self.settings),
+                name.clone(),
+                Arc::clone(database),
+            ));
             self.spawn(Arc::clone(database).keep_testing_storage());
             let (machine, inputs) = (Arc::clone(&self.machine), self.input_sender.clone());
             let pauser =
@@ -351,14 +351,23 @@ impl RunningAgent {
     }
 
     /// Keeps a guard running. An earlier one exits when it sees this one.
-    fn keep_guard(&mut self, keeper: GuardKeeper) {
+    async fn start_guard(
+        &mut self,
+        settings: Arc<AgentSettings>,
+        source: &AgentSource,
+        groups: &Groups,
+    ) {
+        if groups.is_empty() {
+            return;
+        }
         std::mem::take(&mut self.guard_replaced).cancel();
+        let keeper = GuardKeeper::start(settings, source, groups).await;
         let kept = self.guard_replaced.clone().run_until_cancelled_owned(keeper.keep_running());
         self.spawn(async move { _ = kept.await });
     }
 
     /// Takes up the groups that a reload has added. The others keep their leases.
-    async fn add_groups(&mut self, Addition { file, guard }: Addition) -> Result<(), AgentError> {
+    async fn add_groups(&mut self, Addition { file, source }: Addition) -> Result<(), AgentError> {
         let settings = Arc::new(file.clone());
         let added = group::open(&file, &self.hooks, |name| !self.held.groups.contains_key(name));
         let held = with_groups(self.held.clone(), &added, &settings)?;
@@ -366,15 +375,14 @@ impl RunningAgent {
             let only_tcp = AgentSettings { socket: None, ..file.clone() };
             listen(&only_tcp, Arc::clone(&self.responder), &self.tasks, &self.end).await?;
         }
-        if held.databases.len() > self.held.databases.len() {
-            let keeper = GuardKeeper::start(guard).await;
-            self.keep_guard(keeper);
-        }
+        self.start_guard(Arc::clone(&settings), &source, &held.groups).await;
+        let unmanaged = find_unmanaged(&added).await;
         self.hooks.set_settings(Arc::clone(&settings));
         for name in added.keys() {
             tracing::info!(group = %name, "the agent takes up this group");
             add_to_machine(&mut locked(&self.machine), name, &file, &held, &locked(&self.kept));
         }
+        unmanaged.iter().for_each(|group| locked(&self.machine).spare_processes(group));
         locked(&self.responder.held).clone_from(&held);
         (self.settings, self.held) = (settings, held);
         self.file.send_replace(Arc::new(file));
@@ -384,6 +392,7 @@ impl RunningAgent {
 
     async fn until(mut self, stop: CancellationToken, mut additions: mpsc::Receiver<Addition>) {
         let mut leaves = false;
+        let mut interrupt = signal(SignalKind::interrupt()).ok();
         // Maximum time between clock checks and between keep-alives to the service manager.
         let look =
             service::watched_every().map_or(AGENT_POLL_EVERY, |every| every.min(AGENT_POLL_EVERY));
@@ -404,7 +413,8 @@ impl RunningAgent {
                 () = stop.cancelled(), if !leaves => {
                     leaves = true;
                     service::stopping();
-                    self.farewell().await
+                    let is_interrupted = interrupt.as_mut().is_some_and(|it| it.recv().now_or_never().is_some());
+                    self.farewell(is_interrupted).await
                 }
                 Some(input) = self.inputs.recv() => input,
                 Some(addition) = additions.recv(), if !leaves => {
@@ -422,15 +432,26 @@ impl RunningAgent {
                 for (group, database) in &self.held.databases {
                     database.follow_and_review(leases.get(group));
                 }
+                for (name, group) in &self.held.groups {
+                    group
+                        .units()
+                        .zip(leases.get(name))
+                        .inspect(|(units, entry)| units.follow(entry));
+                }
             }
             if let AgentInput::HookEnded {
                 group,
                 hook: HookKind::Fence | HookKind::Deactivate,
                 well: true,
             } = &input
-                && let Some(database) = self.held.databases.get(group)
+                && let Some(group) = self.held.groups.get(group)
             {
-                self.records.remove(database);
+                group.lease.remove();
+            }
+            for (name, units) in
+                self.held.groups.iter().filter_map(|(name, it)| Some((name, it.units()?)))
+            {
+                locked(&self.machine).note_units(name, &units.facts());
             }
             // The clock must be read after the input was received.
             locked(&self.machine).handle(Clock.now(), input);
@@ -458,7 +479,7 @@ impl RunningAgent {
         if let Some(socket) = &self.settings.socket {
             let _ = std::fs::remove_file(socket);
         }
-        let handed_over = LeaseRecords::of(&locked(&self.machine), &self.held.databases);
+        let handed_over = self.lease_records();
         if handed_over.is_empty() {
             tracing::info!("the agent has stopped its services");
         } else {
@@ -466,21 +487,34 @@ impl RunningAgent {
         }
         for (group, record) in handed_over {
             let left = record.stop_at().since(Clock.now());
-            tracing::info!(%group, ?left, "the primary keeps running: the guard stops it unless an agent takes over in time");
+            tracing::info!(%group, ?left, "the service keeps running: the guard stops it unless an agent takes over in time");
         }
     }
 
-    /// Returns the input that ends this process. A primary may keep running only under a guard.
-    async fn farewell(&self) -> AgentInput {
+    /// Returns the input that ends this process. A service may keep running only under a guard.
+    async fn farewell(&self, is_interrupted: bool) -> AgentInput {
         // No next process comes, so the files need their last copy from this one.
         let is_last =
             !FileStore::all(&self.settings).is_empty() && hand_over::is_shutting_down().await;
-        let hands_over = !self.held.databases.is_empty()
-            && !is_last
-            && GuardKeeper::dies_with_agent().is_none()
-            && LeaseRecords::are_current(&self.held.databases)
+        let hands_over = !is_last
+            && GuardKeeper::children_die().is_none()
+            && self.held.groups.values().all(|it| it.lease.check_stored().is_ok())
             && guard::runs(&self.settings.data_dir);
-        if hands_over { AgentInput::HandOver } else { AgentInput::Leave }
+        match () {
+            () if !hands_over => AgentInput::Leave,
+            () if is_interrupted || hand_over::is_stopped_for_good().await => AgentInput::HandOver,
+            () => AgentInput::Restart,
+        }
+    }
+
+    /// Returns the leases of the services that may be running.
+    fn lease_records(&self) -> Vec<(&GroupName, LeaseRecord)> {
+        let machine = locked(&self.machine);
+        self.held
+            .groups
+            .keys()
+            .filter_map(|group| Some((group, machine.lease_record(group)?)))
+            .collect()
     }
 
     /// Runs `task` until it ends, or the agent does.
@@ -502,8 +536,9 @@ impl RunningAgent {
 
     fn carry_out(&mut self) {
         // The guard must know of a lease before anything is started under it.
-        let records = LeaseRecords::of(&locked(&self.machine), &self.held.databases);
-        self.records.store(&self.held.databases, records);
+        for (group, record) in self.lease_records() {
+            self.held.groups[group].lease.store(record);
+        }
         loop {
             let output = locked(&self.machine).poll();
             match output {
@@ -523,10 +558,14 @@ impl RunningAgent {
                 Some(AgentOutput::AskPeer(request)) => self.ask_peer(*request),
                 Some(AgentOutput::Keep { group, epoch }) => self.persist_fenced_epoch(group, epoch),
                 Some(AgentOutput::Processes(reports)) => {
-                    let error = |group: &GroupName| self.held.groups.get(group)?.error();
-                    let reports = reports
-                        .into_iter()
-                        .map(|(group, it)| (group.clone(), it.with_error(error(&group))));
+                    let reports = reports.into_iter().map(|(name, report)| {
+                        let error =
+                            self.held.groups.get(&name).and_then(|group| match report.state {
+                                ProcessState::FenceFailed => group.fence_error(),
+                                _ => group.error(),
+                            });
+                        (name, report.with_error(error))
+                    });
                     self.send_to_controllers(AgentOutput::Processes(reports.collect()));
                 }
                 Some(outgoing) => self.send_to_controllers(outgoing),
@@ -569,8 +608,11 @@ impl RunningAgent {
         let into = self.input_sender.clone();
         self.kills.insert(group.clone(), kill.clone());
         let parts = self.held.groups.get(&group).cloned();
-        let is_stopped = locked(&self.machine).are_processes_stopped(&group);
-        let planned_stop = if is_stopped { PlannedStop::Done } else { PlannedStop::NotDone };
+        let stop = match &*locked(&self.machine) {
+            machine if machine.spares_processes(&group) => Stop::Spared,
+            machine if machine.are_processes_stopped(&group) => Stop::Done,
+            _ => Stop::All,
+        };
         let extent =
             if locked(&self.machine).is_revoked(&group) { Extent::Site } else { Extent::OwnServer };
         let name = group.clone();
@@ -583,7 +625,7 @@ impl RunningAgent {
         self.tasks.spawn(async move {
             let order = HookOrder { group, hook, epoch, reason, by };
             let well = match parts {
-                Some(parts) => parts.run(order, extent, planned_stop, kill).await,
+                Some(parts) => parts.run(order, extent, stop, kill).await,
                 None => false,
             };
             // A service counts as stopped only once the packet-filter fence blocks its traffic.
@@ -638,21 +680,26 @@ impl RunningAgent {
     }
 }
 
-/// Fences every group in turn, except a primary whose lease lasts and whose guard runs.
+/// Returns the groups whose units run, although no agent has started them.
+async fn find_unmanaged(groups: &Groups) -> Vec<GroupName> {
+    let looks = groups
+        .iter()
+        .map(async |(name, group)| group.units()?.find_unmanaged().await.then(|| name.clone()));
+    futures_util::future::join_all(Vec::from_iter(looks)).await.into_iter().flatten().collect()
+}
+
+/// Fences every group in turn, except one whose lease lasts and whose guard runs.
 async fn fence_all(settings: &AgentSettings, groups: &Groups) {
     for (group, parts) in groups {
-        if parts.database.as_ref().is_some_and(|database| database.has_lease())
-            && GuardKeeper::dies_with_agent().is_none()
-            && GuardKeeper::await_guard(&settings.data_dir).await
-        {
-            tracing::warn!(%group, "the primary keeps running until its lease ends");
+        if parts.lease.lasts() && guard::runs(&settings.data_dir) {
+            tracing::warn!(%group, "the service keeps running until its lease ends");
             continue;
         }
         let (hook, reason) = (HookKind::Fence, "the agent cannot start");
         let by = Clock.now() + settings.first_fence;
         let order = HookOrder { group: group.clone(), hook, epoch: None, reason, by };
         let kill = CancellationToken::new();
-        let fence = parts.run(order, Extent::OwnServer, PlannedStop::NotDone, kill.clone());
+        let fence = parts.run(order, Extent::OwnServer, parts.stop_without_lease(), kill.clone());
         within(settings.first_fence, &kill, fence).await;
     }
 }
@@ -671,7 +718,7 @@ async fn within<T>(
     step.await
 }
 
-/// Adds `groups` to `held`, and creates what their databases need on disk.
+/// Adds `groups` to `held`, and creates what they need on disk.
 fn with_groups(
     mut held: Held,
     groups: &Groups,
@@ -679,6 +726,7 @@ fn with_groups(
 ) -> Result<Held, AgentError> {
     for (name, group) in groups {
         held.groups.insert(name.clone(), Arc::clone(group));
+        group.lease.files.create()?;
         let Some(database) = &group.database else { continue };
         database.create_directories()?;
         held.databases.insert(name.clone(), Arc::clone(database));
@@ -703,11 +751,23 @@ fn add_to_machine(
         fenced,
         held.databases.get(group).map(|it| it.setup(key, fenced.is_some())),
     );
+    let parts = &held.groups[group];
+    // What a hook has started may have ended with the last process.
+    if let Some(record) = parts
+        .lease
+        .record()
+        .filter(|_| parts.units().is_some() || GuardKeeper::children_die().is_none())
+    {
+        machine.adopt_service(group, &record);
+    }
     if let Some(rule) = file.groups.get(group).and_then(|it| it.check_rule) {
         machine.add_check(group, rule);
     }
     if let Some(application) = file.applications.get(group) {
         machine.add_processes(group, application.limits);
+    }
+    if let Some(units) = parts.units() {
+        machine.note_units(group, &units.facts());
     }
 }
 

@@ -228,9 +228,13 @@ pub const MARK_TIMEOUT: Duration = Duration::from_secs(5);
 pub const MARK_RETRY: Duration = Duration::from_millis(500);
 /// Maximum number of pending requests to the other agent of a database. Further ones are dropped.
 pub const PEER_REQUESTS: usize = 10;
-/// Interval at which the guard of a database reads the stored lease.
-pub const GUARD_POLL: Duration = Duration::from_millis(50);
-/// Longest time for which the guard leaves it to the agent to stop a primary whose lease is ending.
+/// Longest interval at which the guard reads a stored lease, and at which an agent looks for its guard.
+pub const GUARD_POLL: Duration = Duration::from_millis(200);
+/// Interval between two attempts to take a lock that an agent and its guard share.
+pub const LOCK_POLL: Duration = Duration::from_millis(50);
+/// Time for which a guard that must end waits for another, before it stops the services.
+pub const GUARD_REPLACED: Duration = Duration::from_secs(3);
+/// Longest time for which the guard leaves it to the agent to stop a service whose lease is ending.
 pub const GUARD_GRACE: Duration = Duration::from_millis(200);
 /// Time that an agent waits for its guard to start.
 pub const GUARD_START: Duration = Duration::from_secs(1);

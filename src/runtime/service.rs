@@ -55,6 +55,11 @@ pub(super) fn alive() {
     notify(NotifyState::Watchdog);
 }
 
+/// Sends a keep-alive that lasts for this long.
+pub(super) fn alive_for(time: Duration) {
+    notify(NotifyState::Custom(&format!("WATCHDOG_USEC={}", time.as_micros())));
+}
+
 /// Returns the interval for keep-alives, or `None` if the service has no watchdog.
 pub(super) fn watched_every() -> Option<Duration> {
     sd_notify::watchdog_enabled().map(|it| (it / 4).max(Duration::from_millis(10)))

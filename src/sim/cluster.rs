@@ -13,7 +13,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use biplane_kernel::drill::{AbortRule, DrillKind, RegularDrill};
 use biplane_kernel::health::{Check, Require, Service};
-use biplane_kernel::lease::{Database, Enforcement, Exclusive, Rejoin, Terms};
+use biplane_kernel::lease::{Database, Enforcement, Exclusive, Rejoin, Store, Terms};
 use biplane_kernel::ledger::{
     Budget, Cluster, Device, FlapLimit, FreezeWindow, GatewayRoute, Group, Member, Mode, Notify,
     NotifyKind, Observer, OutWhen, Plane, Policy, Role, Timing, WhenBothDown,
@@ -112,6 +112,8 @@ pub struct DatabaseShape {
     pub rejoin: Rejoin,
     /// Whether the standby's agent renews the primary's lease when the controllers do not.
     pub peer: bool,
+    /// The time that an application needs to start. With one, the group has units, and files as a second store.
+    pub application: Option<Duration>,
 }
 
 /// Optional group policies. All are off by default.
@@ -387,11 +389,21 @@ fn exclusive(lease: Duration, keep: bool) -> Exclusive {
     Exclusive { terms, enforcement: Enforcement::Cooperative, start: ms(5_000), timeout: ms(200) }
 }
 
+/// The name of an application's second store.
+pub(crate) const FILES: &str = "uploads";
+
 /// Returns the settings of the database, whose health is that of the service `pay`.
-fn database(DatabaseShape { max_loss, rejoin, peer }: DatabaseShape) -> Database {
+fn database(DatabaseShape { max_loss, rejoin, peer, application }: DatabaseShape) -> Database {
     let addresses = |port: u16| {
         let at = |(nth, name)| (plane(name), Address::Socket(([10, 2, nth, 2], port).into()));
         (0u8..).zip(PLANES).map(at).collect()
+    };
+    let files = Store {
+        engine: EngineKind::Files,
+        endpoints: addresses(7471),
+        max_loss: MaxLoss::AtMost(Duration::from_secs(20)),
+        rejoin: Rejoin::Auto,
+        within: Duration::from_secs(5),
     };
     Database {
         name: service_name("pay"),
@@ -402,7 +414,7 @@ fn database(DatabaseShape { max_loss, rejoin, peer }: DatabaseShape) -> Database
         rejoin,
         within: Duration::from_secs(3),
         peer,
-        others: BTreeMap::new(),
+        others: application.map(|_| (service_name(FILES), files)).into_iter().collect(),
     }
 }
 

@@ -28,6 +28,22 @@ labelled! {
         ControllersCut = "loses-controllers",
         /// The agent exits as for an upgrade, and its next process starts after the duration.
         HandOver = "changes-agent",
+        /// The application's health page fails, and so does each start.
+        ApplicationFails = "has-broken-application",
+        /// One of the application's other units has failed.
+        WorkerFails = "has-failed-worker",
+        /// No stop or fence ends the application's processes.
+        ApplicationStays = "has-unkillable-application",
+    }
+}
+
+impl DatabaseTrouble {
+    pub(crate) const fn needs_application(self) -> bool {
+        matches!(self, Self::ApplicationFails | Self::WorkerFails | Self::ApplicationStays)
+    }
+
+    pub(crate) fn of_servers() -> Vec<Self> {
+        Self::ALL.into_iter().filter(|it| !it.needs_application()).collect()
     }
 }
 
@@ -56,6 +72,10 @@ pub enum Observation {
         /// The time from the first to the last acknowledged write that it lacks, if it lacks any.
         lost: Option<Micros>,
     },
+    /// An application's files were promoted without the writes of this long.
+    FilesLost { epoch: Epoch, lost: Micros },
+    /// An application's units run on both planes.
+    RunsTwice,
     /// An agent or its guard stopped a primary whose hosts and links had no recent fault.
     StoppedUnprovoked { epoch: Epoch },
     /// A server discarded the fork with this id.

@@ -69,7 +69,7 @@ fn each_unit_runs_existing_command_under_watchdog() {
 #[test]
 fn agent_unit_allows_graceful_stop_and_does_not_sandbox_hooks() {
     let settings = settings("biplane-agent.service");
-    assert_eq!((&*settings["Delegate"], &*settings["KillMode"]), ("yes", "mixed"));
+    assert_eq!((&*settings["Delegate"], &*settings["KillMode"]), ("yes", "process"));
     let stop = Duration::from_secs(settings["TimeoutStopSec"].parse().unwrap());
     assert!(stop > 2 * limits::LEASE.default.unwrap(), "it is killed while its service runs");
     for key in CLOSED_TO_HOOKS {

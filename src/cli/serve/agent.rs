@@ -25,6 +25,9 @@ pub struct AgentArgs {
     /// Run the guard of the agent that starts this process
     #[arg(long, hide = true)]
     guard: bool,
+    /// Take the place of a guard that has ended
+    #[arg(long, hide = true, requires = "guard")]
+    has_ended: bool,
     /// Hand the groups with files to the other plane, if this host shuts down
     #[arg(long, hide = true, conflicts_with = "guard")]
     hand_over: bool,
@@ -35,7 +38,7 @@ pub struct AgentArgs {
 
 pub(crate) fn run(args: AgentArgs, context: &Context) -> Result<Exit, Failure> {
     match (args.file, args.command) {
-        (Some(file), None) if args.guard => guard::run(&file),
+        (Some(file), None) if args.guard => guard::run(&file, args.has_ended),
         (Some(file), None) if args.hand_over => hand_over(&file),
         (Some(file), None) => serve(&file),
         (None, Some(command)) => holder::run(command, context),
@@ -65,7 +68,9 @@ fn serve(file: &Path) -> Result<Exit, Failure> {
         let stop = stop_on_signals().map_err(|error| Failure::failed(error.to_string(), ""))?;
         outlive_hangups("reads its `ca` and `token` again, and takes up the groups that were added to agent.toml")
             .map_err(|error| Failure::failed(error.to_string(), ""))?;
-        let source = agent::AgentSource { path: file.to_owned(), text, guard: guard::command };
+        let program = std::env::current_exe()
+            .map_err(|error| Failure::failed(error.to_string(), "mount /proc"))?;
+        let source = agent::AgentSource { path: file.to_owned(), text, program };
         agent::run(read, source, Some(metrics), stop)
             .await
             .map_err(|error| Failure::failed(error.to_string(), ""))

@@ -153,6 +153,7 @@ impl Mysql {
     }
 
     async fn run_start_command(&self) -> Result<(), EngineError> {
+        crate::packages::await_installed(Path::new("/usr/sbin/mysqld")).await;
         let words = match &self.settings.start {
             Start::Unit(unit) => vec!["systemctl", "start", "--", unit],
             Start::Command(words) => words.iter().map(String::as_str).collect(),

@@ -6,7 +6,8 @@
 //! - `fork`, `rejoin`, `copy`: the parts of `follow` that count lost transactions, and discard them.
 //! - `renumber`: the part of `promote` that keeps a timeline above all earlier ones.
 //! - `archive`, `slots`, `closed`: the WAL archive, replication slots, and starts by other programs.
-//! - `concerns`, `survey`: the checks that are made with each state, and those shared with Patroni.
+//! - `concerns`, `survey`, `needs`: the checks that are made with each state, those shared with Patroni, and those of
+//!   a standby's host.
 //!
 //! Their parts:
 //! - `layout`, `files`, `configuration`, `overrides`: the server's programs and files.
@@ -28,6 +29,7 @@ mod follow;
 mod fork;
 mod layout;
 pub(crate) mod mark;
+mod needs;
 mod overrides;
 mod preflight;
 mod primary;
@@ -190,6 +192,10 @@ impl Engine for Postgresql {
 
     fn has_process(&self) -> Option<bool> {
         Some(self.0.postmaster().ok()?.is_some_and(|it| it.phase != process::Phase::Stopping))
+    }
+
+    fn runs_replaced_program(&self) -> bool {
+        self.0.runs_replaced_program()
     }
 
     fn directories(&self) -> Vec<PathBuf> {

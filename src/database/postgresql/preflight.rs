@@ -110,6 +110,14 @@ impl Server {
             self.settings.database
         );
         self.check_start(findings).await;
+        if self.runs_replaced_program() {
+            let text = "PostgreSQL runs a program that an update has replaced";
+            findings.add(
+                Severity::Warning,
+                text,
+                "its agent restarts a standby. For a primary, run `biplane switch`",
+            );
+        }
         if let Some(path) = self.directory_set_aside() {
             findings.add(
                 Severity::Warning,
@@ -184,6 +192,9 @@ impl Server {
             }
             if is_own {
                 self.check_own_start(&facts, findings);
+            }
+            if is_own && facts.is("standby") {
+                findings.0.extend(self.check_needs(&session, &topology.other).await?);
             }
             servers.push((session, facts));
         }

@@ -199,6 +199,10 @@ impl Server {
         DataDir(self.data_dir()).signal(pid, names, signal);
     }
 
+    pub(super) fn runs_replaced_program(&self) -> bool {
+        matches!(self.postmaster(), Ok(Some(it)) if it.phase == Phase::Ready && crate::packages::runs_replaced_program(it.pid.as_raw_pid()))
+    }
+
     /// Makes a running server read its configuration files.
     pub(super) fn reload(&self) -> Result<()> {
         if let Some(postmaster) = self.postmaster()? {

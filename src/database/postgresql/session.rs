@@ -135,6 +135,10 @@ pub(super) fn host_of(address: &Address) -> String {
 impl Server {
     /// Connects to this host's server in the first way that `pg_hba.conf` allows.
     pub(super) async fn connect_local(&self) -> Result<Session> {
+        self.enter_local(&self.settings.database).await
+    }
+
+    pub(super) async fn enter_local(&self, database: &str) -> Result<Session> {
         let stopped = || EngineError("PostgreSQL is not running".into());
         let postmaster = self.postmaster()?.ok_or_else(stopped)?;
         let host = match postmaster.listen.as_str() {
@@ -147,7 +151,7 @@ impl Server {
         ways.extend(self.settings.login.tls.as_ref().map(|tls| (host, Transport::Tls(tls))));
         let mut first = None;
         for (host, transport) in ways.into_iter().filter(|(host, _)| !host.is_empty()) {
-            match self.connect(host, postmaster.port, transport).await {
+            match self.connect(host, postmaster.port, database, transport).await {
                 Ok(session) => return Ok(session),
                 Err(error) => first = first.or(Some(error)),
             }
@@ -156,14 +160,24 @@ impl Server {
     }
 
     pub(super) async fn connect_to(&self, address: &Address) -> Result<Session> {
-        let transport = self.settings.login.tls.as_ref().map_or(Transport::Plain, Transport::Tls);
-        self.connect(&host_of(address), address.port(), transport).await
+        self.enter_at(address, &self.settings.database).await
     }
 
-    async fn connect(&self, host: &str, port: u16, transport: Transport<'_>) -> Result<Session> {
+    pub(super) async fn enter_at(&self, address: &Address, database: &str) -> Result<Session> {
+        let transport = self.settings.login.tls.as_ref().map_or(Transport::Plain, Transport::Tls);
+        self.connect(&host_of(address), address.port(), database, transport).await
+    }
+
+    async fn connect(
+        &self,
+        host: &str,
+        port: u16,
+        database: &str,
+        transport: Transport<'_>,
+    ) -> Result<Session> {
         let login = &self.settings.login;
         let mut config = Config::new();
-        config.host(host).port(port).user(&login.user).dbname(&self.settings.database);
+        config.host(host).port(port).user(&login.user).dbname(database);
         config.application_name("biplane").options(OPTIONS);
         config.tcp_user_timeout(SILENCE_TIME).keepalives_idle(SILENCE_TIME / 2);
         config.keepalives_interval(SILENCE_TIME / 10);

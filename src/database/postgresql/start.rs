@@ -14,7 +14,7 @@ use super::session::Session;
 use super::stop::systemctl;
 use super::{POLL, Result, Server, files};
 use crate::engine::EngineError;
-use crate::tool;
+use crate::{packages, tool};
 
 /// The output of a server that has no unit.
 const LOG: &str = "server.log";
@@ -55,7 +55,17 @@ impl Drop for Launch {
 impl Server {
     /// Starts the server, unless it runs.
     pub(super) async fn start(&self) -> Result<()> {
-        if self.postmaster()?.is_some_and(|postmaster| postmaster.phase != Phase::Stopping) {
+        let runs = || {
+            Ok::<_, EngineError>(self.postmaster()?.is_some_and(|it| it.phase != Phase::Stopping))
+        };
+        if runs()? {
+            return Ok(());
+        }
+        if let Ok(programs) = self.programs() {
+            packages::await_installed(&programs.directory.join("postgres")).await;
+        }
+        // The package may have started it.
+        if runs()? {
             return Ok(());
         }
         self.halt().await?;

@@ -8,6 +8,7 @@ use std::task::{Context, Poll, ready};
 
 use biplane_kernel::served::FailureKind;
 use bytes::{Buf, Bytes};
+use futures_util::future::BoxFuture;
 use http_body_util::Full;
 use hyper::body::{Body, Frame, Incoming, SizeHint};
 use hyper::header::CONTENT_TYPE;
@@ -25,7 +26,7 @@ use super::record::Record;
 use super::request::Outgoing;
 use super::session::RequestGuard;
 use super::visit::Visit;
-use crate::hold::Running;
+use crate::hold::{Closing, Running};
 use crate::in_flight::Slot;
 use crate::limits;
 
@@ -68,6 +69,9 @@ pub(super) struct PlaneBody {
     pub(super) read: usize,
     /// Since when the plane's next piece has been awaited.
     pub(super) stalled: Option<Instant>,
+    pub(super) has_events: bool,
+    /// Completes when the application is about to stop. It is created when a body of unknown length first stalls.
+    pub(super) closes: Option<BoxFuture<'static, ()>>,
 }
 
 pub(super) fn is_event_stream(headers: &HeaderMap) -> bool {
@@ -160,11 +164,26 @@ impl PlaneBody {
         }
     }
 
+    fn is_closed(&mut self, context: &mut Context<'_>) -> bool {
+        if self.body.size_hint().exact().is_some() {
+            return false;
+        }
+        let kind = if self.has_events { Closing::Streams } else { Closing::Endless };
+        self.closes.get_or_insert_with(|| self.backend.route.hold.closes(kind));
+        self.closes.take_if(|it| it.as_mut().poll(context).is_ready()).is_some()
+    }
+
     fn poll_plane(&mut self, context: &mut Context<'_>) -> Polled {
         if let Some(ahead) = self.ahead.as_mut().filter(|it| it.is_whole || !it.frames.is_empty()) {
             return Poll::Ready(ahead.frames.pop_front().map(Ok));
         }
-        let polled = poll_whole(&mut self.body, self.version, context);
+        let mut polled = poll_whole(&mut self.body, self.version, context);
+        if polled.is_pending() && self.is_closed(context) {
+            // A client drops an event that has not ended. Any other body must not look whole.
+            polled = Poll::Ready(
+                (!self.has_events).then(|| Err("the application stops for a planned move".into())),
+            );
+        }
         self.stalled = polled.is_pending().then(|| self.stalled.unwrap_or_else(Instant::now));
         if self.slot.is_limited() {
             self.follow_with_slot(&polled);

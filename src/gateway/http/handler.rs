@@ -25,6 +25,7 @@ use super::session::Session;
 use super::tunnel::Tunnel;
 use super::upload::Upload;
 use super::{grpc, local};
+use crate::hold::Closing;
 use crate::in_flight::Slot;
 use crate::limits;
 
@@ -108,6 +109,8 @@ async fn answer(
             slot: if is_stream { Slot::default() } else { slot },
             read: 0,
             stalled: None,
+            has_events,
+            closes: None,
         }))
     }))
 }
@@ -148,7 +151,14 @@ fn finish(
         session.flags.stays_with_hyper.set(true);
         // As a task of the plane's connection, the tunnel is cut with it.
         let (record, busy) = (request.record.take(), session.begin());
-        connection.tasks.execute(Tunnel { client, plane, record, visit, busy }.run());
+        let tunnel = Tunnel { client, plane, record, visit, busy }.run();
+        let closes = backend.route.hold.closes(Closing::Streams);
+        connection.tasks.execute(async move {
+            tokio::select! {
+                () = tunnel => {}
+                () = closes => {}
+            }
+        });
     }
     // A client that got no `100 Continue` may send its body or not, so no request can follow.
     let awaits_continue = request.upload.as_ref().is_some_and(Upload::awaits_continue);

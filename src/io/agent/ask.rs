@@ -73,7 +73,7 @@ pub struct AgentStatus {
     pub kill_hooks_by: &'static str,
     #[serde(skip_serializing_if = "Option::is_none")]
     pub watchdog: Option<WatchdogStatus>,
-    /// Whether the guard of the agent's databases runs. Absent without a database.
+    /// Whether the agent's guard runs. Absent without a group.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub guard: Option<bool>,
     pub groups: Vec<GroupStatus>,

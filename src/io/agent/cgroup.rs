@@ -113,9 +113,9 @@ pub(super) fn is_populated(cgroup: &Path) -> bool {
     events.lines().any(|line| line == "populated 1")
 }
 
-fn children(dir: &Path) -> Vec<PathBuf> {
+pub(super) fn children(dir: &Path) -> Vec<PathBuf> {
     let entries = std::fs::read_dir(dir).into_iter().flatten().flatten();
-    entries.map(|entry| entry.path()).filter(|path| path.is_dir()).collect()
+    entries.filter(|it| it.file_type().is_ok_and(|it| it.is_dir())).map(|it| it.path()).collect()
 }
 
 fn own_cgroup() -> Option<PathBuf> {

@@ -5,12 +5,15 @@
 mod ask;
 mod cgroup;
 mod database_files;
+mod docker;
 mod hook;
+mod host_cgroups;
 mod kept;
+mod lease_files;
 pub mod limits;
 mod lock;
 mod peer;
-mod process;
+pub mod process;
 mod query;
 mod running_hooks;
 mod watchdog;
@@ -23,9 +26,14 @@ pub use ask::{
     serve_unix,
 };
 pub use cgroup::{Cgroups, HookCgroup, NoCgroup};
-pub use database_files::{DatabaseFiles, StoredLease};
+pub use database_files::DatabaseFiles;
+pub use docker::Container;
 pub use hook::{HookEnd, HookRun, WaitingHook};
+pub use host_cgroups::{
+    cgroups_by_name, freeze_cgroup, processes_in, scopes_of_descendants, signal_cgroup,
+};
 pub use kept::{AgentStoreError, FenceStore};
+pub use lease_files::{LeaseFiles, StoredLease};
 pub use lock::FileLock;
 pub use peer::{PeerClient, PeerKey, Signed};
 pub use query::query_hook;

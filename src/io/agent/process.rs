@@ -21,13 +21,42 @@ fn parse_stat(text: &str) -> Option<(u64, char)> {
 }
 
 /// Returns the start time of a process, in clock ticks since boot.
-pub(super) fn began_at(pid: u32) -> Option<u64> {
+pub fn began_at(pid: u32) -> Option<u64> {
     stat(pid).map(|(began, _)| began)
 }
 
 /// Returns whether the process with this PID and start time is still running.
-pub(super) fn lives(pid: u32, began: u64) -> bool {
+pub fn lives(pid: u32, began: u64) -> bool {
     stat(pid).is_some_and(|(at, state)| at == began && !matches!(state, 'Z' | 'X'))
+}
+
+/// Fields 4 and 5 of a process's `stat`.
+pub(super) struct Family {
+    pub(super) parent: u32,
+    pub(super) group: u32,
+}
+
+/// Returns every process of the host.
+pub(super) fn all() -> impl Iterator<Item = (u32, Family)> {
+    let entries = std::fs::read_dir("/proc").into_iter().flatten().flatten();
+    entries.filter_map(|entry| {
+        let pid = entry.file_name().to_str()?.parse().ok()?;
+        let text = std::fs::read(entry.path().join("stat")).ok()?;
+        let text = String::from_utf8_lossy(&text);
+        let mut fields = text.rsplit_once(')')?.1.split_whitespace().skip(1).map(str::parse);
+        Some((pid, Family { parent: fields.next()?.ok()?, group: fields.next()?.ok()? }))
+    })
+}
+
+/// Returns a process's program and arguments.
+pub fn command_line(pid: u32) -> Vec<String> {
+    let bytes = std::fs::read(format!("/proc/{pid}/cmdline")).unwrap_or_default();
+    String::from_utf8_lossy(&bytes).split_terminator('\0').map(str::to_owned).collect()
+}
+
+/// Returns the processes of a process group.
+pub fn in_group(leader: u32) -> Vec<u32> {
+    all().filter(|(_, family)| family.group == leader).map(|(pid, _)| pid).collect()
 }
 
 /// Returns the boot ID of the host. No process survives from a boot with another ID.

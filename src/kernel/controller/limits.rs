@@ -69,7 +69,7 @@ pub const VERIFY_PAUSE: Duration = Duration::from_millis(100);
 /// The longest time that running requests get to finish, in each stage of the hold for a planned move.
 pub const REQUESTS_FINISH: Duration = Duration::from_millis(1_500);
 /// The same, if the move stops an application or copies files. Its hold is long enough for a push or an upload.
-pub(crate) const REQUESTS_FINISH_BEFORE_RESTART: Duration = Duration::from_secs(10);
+pub const REQUESTS_FINISH_BEFORE_RESTART: Duration = Duration::from_secs(10);
 /// Maximum number of DNS names of a group that are checked after a switchover.
 pub const VERIFY_NAMES: usize = 4;
 /// An effect without a receipt after this time is requested again. This is several times the

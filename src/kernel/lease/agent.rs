@@ -4,17 +4,19 @@
 //! the same logic as the real process.
 //!
 //! The agent runs the `fence` hook, which force-stops the service, before it registers, in case an
-//! earlier process left the service running. When the controllers revoke (fence) its lease, it
+//! earlier process left the service running without a lease that it can take over. When the controllers revoke (fence) its lease, it
 //! writes the revoked epoch to disk before it confirms that the service has stopped.
 
 mod database;
 mod duty;
 mod exchange;
+mod failed_fence;
 mod held;
 mod peer;
 mod processes;
 mod ready;
 mod reports;
+mod spared;
 mod succession;
 mod watch;
 mod writes;
@@ -72,6 +74,9 @@ pub struct Agent {
     resigning: RetriedRequest,
     watch: Option<WatchdogState>,
     leaves: bool,
+    /// Whether it leaves every running service to its next process, and not only the databases.
+    #[serde(default)]
+    restarts: bool,
     /// During shutdown, the time at which the last service stopped. `RESIGN_TIMEOUT` counts from
     /// this time.
     still: Option<Moment>,
@@ -114,6 +119,7 @@ impl Agent {
             resigning: RetriedRequest::default(),
             watch: None,
             leaves: false,
+            restarts: false,
             still: None,
             outputs: VecDeque::new(),
         };
@@ -340,6 +346,7 @@ impl Agent {
                 self.groups.values_mut().for_each(|held| held.hold.leave());
             }
             AgentInput::HandOver => self.leaves = true,
+            AgentInput::Restart => (self.leaves, self.restarts) = (true, true),
             AgentInput::StateRead { group, state } => {
                 self.on_input(AgentInput::ServerRead {
                     group,
@@ -425,12 +432,13 @@ impl Agent {
         let now = self.now;
         let mut renewals = Vec::new();
         for (group, held) in &mut self.groups {
-            let hands_over =
-                held.server.is_some() && matches!(held.hold.phase(), Phase::Acting { .. });
+            let hands_over = (held.server.is_some() || self.restarts)
+                && matches!(held.hold.phase(), Phase::Acting { .. });
             if self.leaves && !hands_over {
                 held.hold.leave();
             }
             held.watch_deadline(group, now, &mut self.outputs);
+            held.review_spared(now);
             held.review_duty(now);
             held.review_database(now);
             held.act(group, now, (self.patience, self.watch.as_ref()), &mut self.outputs);

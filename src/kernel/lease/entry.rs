@@ -6,6 +6,7 @@ use std::time::Duration;
 use biplane_model::{Epoch, PlaneName, millis};
 use serde::{Deserialize, Serialize};
 
+use super::application::ApplicationEntry;
 use super::database::DatabaseEntry;
 use super::group_lease::GroupLease;
 use super::processes::ProcessOrder;
@@ -54,6 +55,9 @@ pub struct LeaseEntry {
     /// The order for the group's processes. Present from ruleset 14 on, and agents then report on them.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub processes: Option<ProcessOrder>,
+    /// Present from ruleset 15 on, and agents then report a fence that fails.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub application: Option<Box<ApplicationEntry>>,
 }
 
 /// A fence in effect, which revokes the lease of a plane.
@@ -86,6 +90,7 @@ impl LeaseEntry {
             since: group_lease.began(),
             database: None,
             processes: None,
+            application: None,
         }
     }
 

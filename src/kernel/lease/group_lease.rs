@@ -13,17 +13,20 @@ use biplane_model::mutants::{self, Mutant};
 use biplane_model::{Epoch, HolderName, HostName, Pairs, PlaneName};
 use serde::{Deserialize, Serialize};
 
+use super::application::ApplicationMemory;
 use super::fenced_by::DeviceRequestId;
 use super::lease_error::{LeaseResult, TenureError};
 use super::limits::{REGISTERED, RUNS_FOLLOWED};
-use super::processes::ProcessReport;
+use super::processes::{ProcessReport, ProcessState};
 use super::renewal::{Holder, Run, Unwell};
 use super::terms::Terms;
 
+mod failed_fence;
 mod fenced;
 mod judge;
 mod restored;
 
+pub(crate) use failed_fence::FailedFence;
 pub use restored::RestoredFence;
 
 /// Whether a registered process can still be granted leases.
@@ -140,6 +143,9 @@ pub struct GroupLease {
     /// started earlier may be running without a lease.
     #[serde(default, skip_serializing_if = "is_zero")]
     began: u64,
+    /// Since ruleset 15.
+    #[serde(default, skip_serializing_if = "ApplicationMemory::is_empty")]
+    pub(crate) application: ApplicationMemory,
 }
 
 #[expect(clippy::trivially_copy_pass_by_ref, reason = "serde passes a reference")]
@@ -149,7 +155,7 @@ const fn is_zero(number: &u64) -> bool {
 
 impl GroupLease {
     /// Creates the lease of a new group, with `plane` active at `epoch`.
-    pub const fn new(plane: PlaneName, epoch: Epoch, terms: Terms) -> Self {
+    pub fn new(plane: PlaneName, epoch: Epoch, terms: Terms) -> Self {
         let active = Some((plane, epoch));
         let seats = BTreeMap::new();
         let asked = BTreeMap::new();
@@ -158,7 +164,8 @@ impl GroupLease {
         let last = epoch;
         let longest = terms;
         let began = 0;
-        Self { active, last, fence, seats, asked, resigned, terms, longest, began }
+        let application = ApplicationMemory::default();
+        Self { active, last, fence, seats, asked, resigned, terms, longest, began, application }
     }
 
     /// Records that the lease begins at log entry `index`, and that epochs up to `last` must not be
@@ -189,8 +196,8 @@ impl GroupLease {
     }
 
     /// Returns whether waiting is not enough to prove that the holders have stopped. That is so if
-    /// leases never expire (`Terms::keep`), or if operators have yet to certify that the
-    /// controllers from before a restore are off. Even with `keep`, waiting is enough for a plane
+    /// leases never expire (`Terms::keep`), if an agent has said that its fence has failed, or if operators
+    /// have yet to certify that the controllers from before a restore are off. Even with `keep`, waiting is enough for a plane
     /// that had no holder, because no lease was granted there.
     pub fn keeps(&self) -> bool {
         let nobody = self
@@ -198,7 +205,9 @@ impl GroupLease {
             .as_ref()
             .is_some_and(|fence| !fence.anybody && self.wait_set(&fence.plane).next().is_none());
         let opens = mutants::active(Mutant::M97RestoredOpensUncertified);
-        (self.longest.keep && !nobody) || (self.awaits_certificate() && !opens)
+        (self.longest.keep && !nobody)
+            || (self.awaits_certificate() && !opens)
+            || self.failed_fence().is_some()
     }
 
     /// Returns the time to wait until every lease has expired, under the longest terms that a
@@ -446,6 +455,7 @@ impl GroupLease {
         let live = |known: &&mut Registration| known.standing == RegistrationState::Live {};
         let known = self.seats.get_mut(&holder).filter(live).ok_or(TenureError::Unknown {})?;
         if known.processes.as_ref().is_none_or(|last| last.seq < report.seq) {
+            self.application.note_units(&report.units, report.state == ProcessState::Running);
             known.processes = Some(Box::new(report));
         }
         Ok(())

@@ -254,6 +254,10 @@ impl HeldLease {
         self.phase = Phase::Acting { epoch };
     }
 
+    pub(super) const fn set_stop_time(&mut self, stop: Duration) {
+        self.terms.stop = stop;
+    }
+
     /// Sets a time by which the service must have stopped, even if the lease lasts longer.
     pub(super) const fn set_deadline(&mut self, deadline: Moment) {
         self.deadline = deadline;

@@ -24,3 +24,5 @@ pub const STANDBY_RENEW_FACTOR: u32 = 10;
 pub const POSITIONS: usize = 1_024;
 /// Maximum number of a drill's test rows in one report.
 pub const MARKS: usize = 16;
+/// Maximum number of failed units, and of timers, in one report.
+pub const UNITS: usize = 256;

@@ -17,13 +17,14 @@
 //! - `grant`: the controller's reply to a renewal.
 //! - `fence_times`: the times at which a controller applied the entries that it waits for.
 //! - `held_lease`: when a holder may run the service and when it must stop.
-//! - `processes`: the planned stop of an application.
+//! - `processes`, `application`: the planned stop of an application, and what is known about its units.
 //! - `database`: roles, positions and the bound on lost writes, for a replicated database.
 
 mod fenced_by;
 pub mod limits;
 
 mod agent;
+mod application;
 mod database;
 mod entry;
 mod fence_times;
@@ -43,6 +44,7 @@ mod tests;
 pub use agent::{
     Agent, AgentInput, AgentOutput, CheckRule, DatabaseSetup, HookKind, LeaseRecord, ProcessLimits,
 };
+pub use application::{ApplicationEntry, HealthPage, UnitFacts};
 pub use database::{
     Database, DatabaseEntry, DatabaseOrder, DatabaseReport, FilesOrder, FilesQuestion, FilesReply,
     KeptBound, OrderKind, OrderWish, PeerReply, PeerRequest, Rejoin, ReplicationReport, Store,
@@ -52,6 +54,7 @@ pub use entry::{FenceEntry, LeaseEntry};
 pub use fence_times::FenceTimes;
 pub use fenced_by::{DeviceRequestId, FencedBy};
 pub use grant::answer;
+pub(crate) use group_lease::FailedFence;
 pub use group_lease::{
     Fence, GroupLease, Proof, RegisteredHolder, Registration, RegistrationState, RestoredFence,
 };

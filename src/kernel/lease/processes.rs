@@ -4,6 +4,8 @@
 use biplane_model::{Epoch, PlaneName};
 use serde::{Deserialize, Serialize};
 
+use super::application::UnitFacts;
+
 /// The controllers' order for the processes on the active plane.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[cfg_attr(feature = "schemas", derive(schemars::JsonSchema))]
@@ -28,6 +30,8 @@ pub enum ProcessState {
     Stopping,
     StopFailed,
     Stopped,
+    /// The lease is revoked, and `fence` has failed or is late. An agent says this of any service. Since ruleset 15.
+    FenceFailed,
 }
 
 /// An agent's report about an application's processes.
@@ -55,13 +59,17 @@ pub struct ProcessReport {
     /// The error of a step that failed.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub error: Option<String>,
+    /// Since ruleset 15.
+    #[serde(default, skip_serializing_if = "UnitFacts::is_empty")]
+    pub units: UnitFacts,
 }
 
 impl ProcessReport {
     /// Adds the error of the last step, if this report says that one has failed.
     #[must_use]
     pub fn with_error(self, error: Option<String>) -> Self {
-        let has_failed = matches!(self.state, ProcessState::StartFailed | ProcessState::StopFailed);
+        use ProcessState::{FenceFailed, StartFailed, StopFailed};
+        let has_failed = matches!(self.state, StartFailed | StopFailed | FenceFailed);
         Self { error: error.filter(|_| has_failed), ..self }
     }
 }

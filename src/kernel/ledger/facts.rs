@@ -104,6 +104,7 @@ impl Ledger {
                 false => self.against_fence(group, &target.name, None),
             },
             awaits_local_failover: out && self.awaits_local_failover(group, &route.plane),
+            failure_on_both: self.failure_on_both(group, source).filter(|_| out),
             follows: settings.follows.as_ref(),
             in_flight: (self.in_flight(group) && !takes_over) || awaits_start,
             member_sites: self.member_sites(),

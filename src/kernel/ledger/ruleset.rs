@@ -51,7 +51,7 @@ pub(super) enum Ruleset {
     V13,
     /// The arbiter's four rules, applications and files. The bound on a loss outlives a failed start.
     V14,
-    /// Questions to a store of files.
+    /// Questions to a store of files. A fence that fails needs a person, and an application that fails on both planes stays.
     V15,
 }
 

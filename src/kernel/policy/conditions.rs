@@ -41,6 +41,8 @@ pub struct Facts<'a> {
     pub target_lacks_data: Option<Reason>,
     /// Whether the source's site may yet replace its primary by itself.
     pub awaits_local_failover: bool,
+    /// Present if the application has failed on the target as well.
+    pub failure_on_both: Option<Reason>,
     /// The group that this one follows, if any.
     pub follows: Option<&'a GroupName>,
     /// Whether a switchover of the group is under way.
@@ -201,6 +203,7 @@ fn target_holds(facts: &Facts<'_>) -> Vec<Hold> {
         holds.push(Hold::TargetUnstable);
     }
     holds.extend(facts.awaits_local_failover.then_some(Hold::LocalFailover));
+    holds.extend(facts.failure_on_both.clone().map(Hold::FailedOnBoth));
     holds.extend(facts.target_lacks_data.clone().map(Hold::TargetLacksData));
     holds.extend(facts.shared_down.map(|service| Hold::SharedDown(service.clone())));
     let broken = facts.rules.iter();

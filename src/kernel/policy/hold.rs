@@ -105,6 +105,8 @@ pub enum Hold {
     Overdue,
     /// The active site is replacing its primary by itself.
     LocalFailover,
+    /// The application has failed on the target as well. Since ruleset 15.
+    FailedOnBoth(Reason),
 }
 
 impl fmt::Display for Hold {
@@ -136,7 +138,10 @@ impl Field for Hold {
             Self::Unproven(service) => reasons::hold_unproven(&service),
             Self::TargetLacksData(why) => reasons::hold_target_lacks_data(&why),
             Self::Follows(leader) => reasons::hold_follows(&leader),
-            Self::FollowerNotUp(why) | Self::TargetAsleep(why) | Self::NoWayOut(why) => why.clone(),
+            Self::FollowerNotUp(why)
+            | Self::TargetAsleep(why)
+            | Self::NoWayOut(why)
+            | Self::FailedOnBoth(why) => why.clone(),
             Self::FailoverDue => reasons::hold_failover_due(),
             Self::Overdue => reasons::hold_overdue(),
             Self::LocalFailover => reasons::hold_local_failover(),
@@ -165,6 +170,7 @@ impl Hold {
             Self::TargetNotGood(_) | Self::TargetAsleep(_) | Self::SharedDown(_) => {
                 &[Failover, Approved, Drill, OutageDrill]
             }
+            Self::FailedOnBoth(_) => &[Failover],
             Self::BothDown => &[Failover, Approved, Drill, OutageDrill, Planned],
             Self::TargetUnstable => {
                 &[Failover, Approved, Drill, OutageDrill, Failback, Practice, Onward]
@@ -218,6 +224,7 @@ impl Hold {
             Self::FailoverDue => "the failover has ended",
             Self::NoWayOut(_) => "a failover could leave the target again, or an operator switches",
             Self::Overdue => "an operator switches",
+            Self::FailedOnBoth(_) => "the application is repaired, or an operator switches",
             Self::LocalFailover => "Patroni has had its time, or an operator switches",
             Self::NoData | Self::Partial => "a majority of the configured observers agree",
             Self::Degraded => "a critical service is down, or degraded_is_out is set",

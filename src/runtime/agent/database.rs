@@ -4,7 +4,7 @@
 //! - `steps`: the steps that change the server, and the rule that nothing changes before adoption.
 //! - `queries`: `state` and `mark`, which run beside those steps.
 //! - `stores`: several stores as one engine. `hook_engine` is that of one with hooks.
-//! - `stored`: what the guard and the agent's next process need on disk.
+//! - `stored`: what the agent's next process needs on disk.
 //! - `topology`: the servers' addresses, as far as they may get the login.
 //! - `peer`: the exchange with the other plane's agent.
 //! - `problems`: where `agent.toml` and the cluster file disagree.
@@ -46,12 +46,13 @@ pub use preflight::{PreflightError, preflight};
 pub(super) use problems::mismatch;
 use review::Review;
 pub(super) use steps::Extent;
-pub(super) use stored::LeaseRecords;
 use stores::Stores;
 pub(super) use stores::store_directory;
 use tokio::sync::{RwLock, watch};
 
+use super::guard::GuardedLease;
 use super::hooks::HookRunner;
+use super::locked;
 
 /// The databases of an agent, each under the name of its group.
 pub(super) type Databases = BTreeMap<GroupName, Arc<Database>>;
@@ -70,12 +71,13 @@ pub(super) struct Database {
     secret_hosts: SecretHosts,
     hooks: Arc<HookRunner>,
     pub(super) files: DatabaseFiles,
+    lease: Arc<GuardedLease>,
     /// The group's last entry in the lease table.
     entry: watch::Sender<Option<LeaseEntry>>,
     /// Whether this process has written the marker of adoption.
     adoption_stored: AtomicBool,
-    /// Whether the guard can read the current lease.
-    lease_stored: AtomicBool,
+    /// The error of the last `fence`, if it failed.
+    fence_error: Mutex<Option<String>>,
     /// The last failure of a step that is retried, until such a step succeeds.
     failure: Mutex<Option<(HookKind, String)>>,
     review: Mutex<Review>,
@@ -100,6 +102,7 @@ impl Database {
         settings: &AgentSettings,
         group: &GroupName,
         hooks: &Arc<HookRunner>,
+        lease: Arc<GuardedLease>,
         directory: Option<PathBuf>,
     ) -> Option<Self> {
         let (database, files) =
@@ -135,7 +138,8 @@ impl Database {
             entry,
             files,
             adoption_stored: AtomicBool::new(false),
-            lease_stored: AtomicBool::new(true),
+            lease,
+            fence_error: Mutex::default(),
             failure: Mutex::default(),
             review: Mutex::default(),
             unwritable: Mutex::default(),
@@ -168,6 +172,10 @@ impl Database {
         if let Some(stores) = &self.stores {
             stores.copy_files(&application).await;
         }
+    }
+
+    pub(super) fn fence_error(&self) -> Option<String> {
+        locked(&self.fence_error).clone()
     }
 
     /// Checks that the application can start on its files.

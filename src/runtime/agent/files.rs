@@ -18,7 +18,7 @@ use tokio_util::sync::CancellationToken;
 use super::database::store_directory;
 use super::locked;
 use crate::config::{AgentSettings, StoreEngine};
-use crate::limits::GUARD_POLL;
+use crate::limits::LOCK_POLL;
 
 /// One store of files in `agent.toml`.
 #[derive(Clone, Debug)]
@@ -102,7 +102,7 @@ impl Application for Pauser {
             .map_err(|error| format!("cannot write {}: {error}", self.marker.display()))?;
         // The end of a start ends the users' wait, so it must not come after this announcement.
         while self.state() == ProcessState::Starting && !self.end.is_cancelled() {
-            sleep(GUARD_POLL / 5).await;
+            sleep(LOCK_POLL / 5).await;
         }
         self.tell(Agent::announce_pause);
         sleep(limits::REQUESTS_FINISH).await;
@@ -114,7 +114,7 @@ impl Application for Pauser {
                 ProcessState::StopFailed => {
                     return Err("the application did not stop within `stop_timeout`".to_owned());
                 }
-                _ => sleep(GUARD_POLL / 5).await,
+                _ => sleep(LOCK_POLL / 5).await,
             }
         }
     }

@@ -7,9 +7,11 @@ use std::time::Duration;
 use biplane_io::telemetry::names::AGENT_HOOK_FAILURES;
 use biplane_kernel::lease::HookKind;
 use biplane_model::GroupName;
+use futures_util::future::OptionFuture;
 use tokio_util::sync::CancellationToken;
 
 use super::database::{Database, Extent};
+use super::guard::GuardedLease;
 use super::hooks::{HookOrder, HookRunner};
 use super::units::Units;
 use super::{locked, within};
@@ -26,10 +28,14 @@ const CLEAR_UP: Duration = Duration::from_secs(1);
 #[derive(Debug)]
 pub(super) struct Group {
     pub(super) database: Option<Arc<Database>>,
+    pub(super) lease: Arc<GuardedLease>,
     processes: Option<Processes>,
     hooks: Arc<HookRunner>,
-    /// The error of the last start, planned stop or check of the processes.
+    /// The error of the last step for the processes.
     error: Mutex<Option<String>>,
+    /// What the last step for the units was, and what it waits for.
+    last_step: Mutex<HookKind>,
+    progress: Mutex<String>,
 }
 
 /// The means that run a group's processes. A group whose hooks run a database has none.
@@ -46,31 +52,42 @@ pub(super) fn open(
     is_wanted: impl Fn(&GroupName) -> bool,
 ) -> Groups {
     let group = |(name, own): (&GroupName, &crate::config::Hooks)| {
+        let lease = Arc::new(GuardedLease::new(&file.data_dir, name));
         let processes = match file.applications.get(name).filter(|it| !it.units.is_empty()) {
             Some(settings) => {
-                Some(Processes::Units(Box::new(Units::new(name.clone(), settings.clone()))))
+                let of_stores =
+                    file.groups.keys().flat_map(|it| file.units_of_stores(it)).collect();
+                let units =
+                    Units::new(name.clone(), settings.clone(), of_stores, lease.files.directory());
+                Some(Processes::Units(Box::new(units)))
             }
             None => (!own.activate.is_empty() && own.state.is_empty()).then_some(Processes::Hooks),
         };
-        let database = Database::open(file, name, hooks, None).map(Arc::new);
+        let database = Database::open(file, name, hooks, Arc::clone(&lease), None).map(Arc::new);
         (
             name.clone(),
             Arc::new(Group {
                 database,
+                lease,
                 processes,
                 hooks: Arc::clone(hooks),
                 error: Mutex::default(),
+                last_step: Mutex::new(HookKind::Check),
+                progress: Mutex::default(),
             }),
         )
     };
     file.groups.iter().filter(|(name, _)| is_wanted(name)).map(group).collect()
 }
 
-/// Whether a planned move has stopped the group's processes already.
+/// What a stop of the group has to do about its processes.
 #[derive(Clone, Copy, PartialEq, Eq)]
-pub(super) enum PlannedStop {
+pub(super) enum Stop {
+    All,
+    /// A planned move has stopped them already.
     Done,
-    NotDone,
+    /// They ran before their first agent, and are left alone.
+    Spared,
 }
 
 impl Group {
@@ -78,22 +95,45 @@ impl Group {
         locked(&self.error).clone()
     }
 
+    /// Returns why a fence has failed, or what it waits for.
+    pub(super) fn fence_error(&self) -> Option<String> {
+        let awaited =
+            self.units().map(|_| locked(&self.progress).clone()).filter(|it| !it.is_empty());
+        let of_store = self.database.as_ref().and_then(|it| it.fence_error());
+        of_store.or(awaited).or_else(|| self.error())
+    }
+
     /// Returns why the processes could not start here.
     pub(super) fn problem(&self) -> Option<String> {
         self.units()?.problem()
     }
 
-    fn units(&self) -> Option<&Units> {
+    pub(super) fn units(&self) -> Option<&Units> {
         match self.processes.as_ref()? {
             Processes::Units(units) => Some(units),
             Processes::Hooks => None,
         }
     }
 
-    /// Keeps anything else from starting the group's units, until the future is dropped.
-    pub(super) async fn keep_guarding(self: Arc<Self>) {
+    /// Runs until the future is dropped.
+    pub(super) async fn keep_tending(self: Arc<Self>) {
         if let Some(units) = self.units() {
-            units.keep_guarding().await;
+            units.keep_tending().await;
+        }
+    }
+
+    /// Returns what the guard has to stop. Until a database is adopted, the lease may be on the wrong plane.
+    pub(super) fn stop_under_lease(&self) -> Stop {
+        if self.database.is_some() { self.stop_without_lease() } else { Stop::All }
+    }
+
+    /// Returns what an agent that cannot start has to stop.
+    pub(super) fn stop_without_lease(&self) -> Stop {
+        let is_adopted = self.database.as_ref().is_some_and(|it| it.is_adopted());
+        if self.units().is_some_and(|it| !it.is_taken()) && !is_adopted {
+            Stop::Spared
+        } else {
+            Stop::All
         }
     }
 
@@ -102,12 +142,27 @@ impl Group {
         &self,
         order: HookOrder,
         extent: Extent,
-        planned_stop: PlannedStop,
+        stop: Stop,
         kill: CancellationToken,
     ) -> bool {
-        let is_stopped = planned_stop == PlannedStop::Done;
+        let is_stopped = stop == Stop::Done;
+        if stop == Stop::Spared && matches!(order.hook, HookKind::Deactivate | HookKind::Fence) {
+            let Some(database) = &self.database else { return true };
+            return database.run(order, extent, kill).await;
+        }
+        if self.database.is_none() && order.hook == HookKind::Activate {
+            let guarded = kill.run_until_cancelled(self.lease.await_guard()).await;
+            if let Err(why) = guarded.unwrap_or_else(|| Err("its lease has ended".to_owned())) {
+                tracing::error!(group = %order.group, "the service is not started: {why}");
+                return false;
+            }
+        }
         if let Some(database) = self.database.as_ref().filter(|_| order.hook == HookKind::Start) {
-            let prepared = kill.run_until_cancelled(database.prepare_start()).await;
+            let prepare = async {
+                let _frozen = OptionFuture::from(self.units().map(Units::freeze_if_adopted)).await;
+                database.prepare_start().await
+            };
+            let prepared = kill.run_until_cancelled(prepare).await;
             if let Err(why) =
                 prepared.unwrap_or_else(|| Err("its files were not ready in time".to_owned()))
             {
@@ -149,13 +204,20 @@ impl Group {
     async fn run_processes(&self, order: HookOrder, kill: CancellationToken) -> bool {
         let hook = order.hook;
         let result = match self.units() {
+            // `Start` follows.
+            Some(_) if hook == HookKind::Activate => return true,
             Some(units) if hook != HookKind::Check || !self.hooks.has(&order.group, hook) => {
                 self.run_units(units, order, kill).await
             }
-            Some(_) | None => self.run_hook(order, kill).await,
+            Some(units) => kill
+                .run_until_cancelled(units.restore())
+                .await
+                .unwrap_or(Ok(()))
+                .and(self.run_hook(order, kill).await),
+            None => self.run_hook(order, kill).await,
         };
         let succeeded = result.is_ok();
-        if !matches!(hook, HookKind::Deactivate | HookKind::Fence) {
+        if hook != HookKind::Deactivate {
             *locked(&self.error) = result.err();
         }
         succeeded
@@ -201,29 +263,30 @@ impl Group {
     ) -> Result<(), String> {
         let HookOrder { group, hook, reason, .. } = order;
         let (name, repeats) = (hook.as_str(), self.error().is_some());
-        if hook != HookKind::Check && !(repeats && hook == HookKind::Start) {
+        if hook != HookKind::Check
+            && !(repeats && hook != HookKind::Stop && hook == *locked(&self.last_step))
+        {
             tracing::info!(%group, hook = name, "units: {reason}");
         }
-        let progress = Mutex::new("the units did not finish in time".to_owned());
+        *locked(&self.last_step) = hook;
+        let progress = &self.progress;
+        *locked(progress) = "the units did not finish in time".to_owned();
         let step = async {
             match hook {
-                HookKind::Start => units.start(&progress).await,
-                // The state machine gives `activate` no deadline.
-                HookKind::Activate => {
-                    let started =
-                        tokio::time::timeout(units.start_timeout(), units.start(&progress)).await;
-                    started.unwrap_or_else(|_| Err(locked(&progress).clone()))
-                }
-                HookKind::Stop | HookKind::Deactivate => units.stop().await,
-                HookKind::Check => units.check().await,
-                _ => units.kill().await,
+                HookKind::Start => units.start(progress).await,
+                HookKind::Stop | HookKind::Deactivate => units.stop(progress).await,
+                HookKind::Check => units.restore().await.and(units.check().await),
+                _ => units.kill(progress).await,
             }
         };
         let result =
-            kill.run_until_cancelled(step).await.unwrap_or_else(|| Err(locked(&progress).clone()));
+            kill.run_until_cancelled(step).await.unwrap_or_else(|| Err(locked(progress).clone()));
         match &result {
             Ok(()) if hook == HookKind::Check => {}
-            Ok(()) => tracing::info!(%group, hook = name, "units: ended well"),
+            Ok(()) => {
+                locked(progress).clear();
+                tracing::info!(%group, hook = name, "units: ended well");
+            }
             Err(why) => {
                 if self.error().as_ref() != Some(why) {
                     tracing::error!(%group, hook = name, "units: {why}");

@@ -1,4 +1,4 @@
-//! Hands the groups with files to the other plane before their host shuts down.
+//! Hands the groups with files to the other plane before their host shuts down, and a database after an update.
 //!
 //! The agent starts a unit that does nothing, and comes after the application, the agent and its neighbours. systemd
 //! therefore stops it before them, and its stop command asks for a planned move.
@@ -8,10 +8,8 @@ use std::path::Path;
 use std::sync::Arc;
 use std::time::Duration;
 
-use biplane_api::HandOverBody;
 use biplane_api::client::ApiClient;
-use biplane_database::EngineSettings;
-use biplane_database::mysql::{MysqlSettings, Start};
+use biplane_api::{HandOverBody, HandOverCause};
 use biplane_kernel::controller::RouteTable;
 use biplane_model::GroupName;
 use biplane_net::program::{HANDING_OVER, command};
@@ -19,15 +17,18 @@ use futures_util::future::join_all;
 use serde::de::IgnoredAny;
 use tokio::time::{sleep, timeout};
 
+use super::database::Database;
 use super::files::FileStore;
 use super::{AgentError, access};
-use crate::config::{AgentSettings, StoreEngine};
+use crate::config::AgentSettings;
 use crate::limits::{AGENT_POLL_EVERY, LEASE_REPEATED};
 
 const UNIT: &str = "biplane-hand-over.service";
 const UNITS: &str = "/run/systemd/system";
 /// Time for the move. The shutdown then goes on.
 const WITHIN: Duration = Duration::from_secs(90);
+/// The shortest and the longest time between two attempts to move a primary for an update.
+const UPDATE_RETRY: (Duration, Duration) = (Duration::from_secs(10), Duration::from_hours(6));
 
 /// Returns whether systemd is shutting this host down.
 pub(super) async fn is_shutting_down() -> bool {
@@ -35,8 +36,25 @@ pub(super) async fn is_shutting_down() -> bool {
     matches!(timeout(Duration::from_secs(1), asked).await, Ok(Ok(it)) if it.stdout.starts_with(b"stopping"))
 }
 
+/// Returns whether systemd stops this process's unit, and does not restart it.
+pub(super) async fn is_stopped_for_good() -> bool {
+    if std::env::var_os("INVOCATION_ID").is_none() {
+        return false;
+    }
+    let cgroups = std::fs::read_to_string("/proc/self/cgroup").unwrap_or_default();
+    let Some(unit) = cgroups.split(['/', '\n']).rfind(|it| it.ends_with(".service")) else {
+        return false;
+    };
+    let jobs = timeout(
+        Duration::from_secs(1),
+        super::units::systemctl(&["list-jobs", "--no-legend"], [unit]),
+    )
+    .await;
+    matches!(jobs, Ok(Ok(jobs)) if jobs.split_whitespace().nth(2) == Some("stop"))
+}
+
 /// Returns one word of a unit's command.
-fn quoted(path: &Path) -> String {
+pub(super) fn quoted(path: &Path) -> String {
     serde_json::Value::from(path.to_string_lossy())
         .to_string()
         .replace('%', "%%")
@@ -45,22 +63,12 @@ fn quoted(path: &Path) -> String {
 
 fn unit_text(settings: &AgentSettings, program: &Path, file: &Path) -> String {
     let mut after = BTreeSet::from(
-        ["biplane-controller", "biplane-database-agent", "biplane-gateway"]
+        ["biplane-agent", "biplane-controller", "biplane-database-agent", "biplane-gateway"]
             .map(|it| format!("{it}.service")),
     );
     for FileStore { group, .. } in FileStore::all(settings) {
         after.extend(settings.applications.get(&group).into_iter().flat_map(|it| it.units.clone()));
-        for store in settings.stores.get(&group).into_iter().flatten() {
-            let unit = match &store.engine {
-                StoreEngine::BuiltIn(EngineSettings::Postgresql(it)) => it.unit.as_deref(),
-                StoreEngine::BuiltIn(EngineSettings::Mysql(MysqlSettings {
-                    start: Start::Unit(unit),
-                    ..
-                })) => Some(unit.as_str()),
-                StoreEngine::BuiltIn(_) | StoreEngine::Hooks(_) => None,
-            };
-            after.extend(unit.map(|it| format!("{}.service", it.trim_end_matches(".service"))));
-        }
+        after.extend(settings.units_of_stores(&group));
     }
     format!(
         "# Written by Biplane's agent.\n[Unit]\nDescription=Biplane's hand-over before a shutdown\nAfter={}\n\
@@ -108,7 +116,8 @@ pub async fn hand_over(settings: &AgentSettings) -> Result<(), AgentError> {
     }
     let groups = BTreeSet::from_iter(FileStore::all(settings).into_iter().map(|it| it.group));
     let moves = groups.iter().map(async |group| {
-        let moved = timeout(WITHIN, move_away(settings, &client, group)).await;
+        let moved =
+            timeout(WITHIN, move_away(settings, &client, group, HandOverCause::Shutdown)).await;
         if let Err(why) =
             moved.unwrap_or_else(|_| Err(format!("the move has not ended within {WITHIN:?}")))
         {
@@ -119,10 +128,36 @@ pub async fn hand_over(settings: &AgentSettings) -> Result<(), AgentError> {
     Ok(())
 }
 
+/// Has a primary restarted after an update of its program, by a planned move. Runs until the future is dropped.
+pub(super) async fn keep_updating(
+    settings: Arc<AgentSettings>,
+    group: GroupName,
+    database: Arc<Database>,
+) {
+    let mut pause = UPDATE_RETRY.0;
+    loop {
+        sleep(pause).await;
+        if !database.needs_move_for_update() {
+            pause = UPDATE_RETRY.0;
+            continue;
+        }
+        let moved = async {
+            let client =
+                access::client(&settings, LEASE_REPEATED).map_err(|error| error.to_string())?;
+            move_away(&settings, &client, &group, HandOverCause::Update).await
+        };
+        if let Ok(Err(why)) = timeout(WITHIN, moved).await {
+            tracing::warn!(%group, "the primary keeps running a program that an update has replaced: {why}");
+        }
+        pause = (pause * 2).min(UPDATE_RETRY.1);
+    }
+}
+
 async fn move_away(
     settings: &AgentSettings,
     client: &ApiClient,
     group: &GroupName,
+    cause: HandOverCause,
 ) -> Result<(), String> {
     let mut has_asked = false;
     loop {
@@ -139,10 +174,10 @@ async fn move_away(
                 return Err("the move was called off; `biplane explain last` says why".to_owned());
             }
             true => {
-                tracing::info!(%group, "this host shuts down, and hands the group over");
+                tracing::info!(%group, "this host hands the group over, because it {cause}");
                 let (path, body) = (
                     format!("/v1/groups/{group}/hand-over"),
-                    HandOverBody { plane: settings.plane.clone() },
+                    HandOverBody { plane: settings.plane.clone(), cause },
                 );
                 client
                     .post_json::<_, IgnoredAny>(&path, &body, None)

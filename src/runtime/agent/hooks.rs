@@ -13,6 +13,7 @@ use biplane_model::{Epoch, GroupName, Moment};
 use crate::config::{AgentSettings, Hooks, KillHooksBy};
 use tokio_util::sync::CancellationToken;
 
+use super::late_units::hurry_units;
 use super::{AgentError, locked};
 use crate::clock::Clock;
 use crate::limits::HOOK_NOTED;
@@ -165,6 +166,13 @@ impl HookRunner {
         let HookOrder { group, hook, by, .. } = order;
         let cgroup = self.cgroup(&group, hook);
         match WaitingHook::begin(HookRun { hook, program, environment, cgroup }) {
+            Ok(waiting) if hook == HookKind::Fence => {
+                let hurry = hurry_units(waiting.process().pid, by);
+                tokio::select! {
+                    end = self.run_noted(&group, waiting, by, kill) => end,
+                    never = hurry => match never {},
+                }
+            }
             Ok(waiting) => self.run_noted(&group, waiting, by, kill).await,
             Err(end) => end,
         }

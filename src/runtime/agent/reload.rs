@@ -1,12 +1,11 @@
 //! Reads `agent.toml` again on SIGHUP, so that a group can be added while the others run.
 
-use std::path::{Path, PathBuf};
+use std::path::PathBuf;
 
 use biplane_files::{TEXT_BYTES, read_text};
 use tokio::signal::unix::{SignalKind, signal};
 use tokio::sync::mpsc;
 
-use super::GuardCommand;
 use crate::config::{AgentSettings, parse_agent};
 use crate::reload::off_thread;
 
@@ -16,15 +15,15 @@ pub struct AgentSource {
     pub path: PathBuf,
     /// Its text when the agent starts.
     pub text: String,
-    /// Returns the command that starts a guard with this path and text.
-    pub guard: fn(&Path, &str) -> GuardCommand,
+    /// The installed program, for the guard's unit.
+    pub program: PathBuf,
 }
 
 /// A file that has further groups, and no other change.
 #[derive(Debug)]
 pub(super) struct Addition {
     pub(super) file: AgentSettings,
-    pub(super) guard: GuardCommand,
+    pub(super) source: AgentSource,
 }
 
 /// Runs until the future is dropped.
@@ -46,7 +45,7 @@ pub(super) async fn watch(
             Ok((file, text)) if file.only_adds_to(&current) => {
                 current = file.clone();
                 let _ = additions
-                    .send(Addition { file, guard: (source.guard)(&source.path, &text) })
+                    .send(Addition { file, source: AgentSource { text, ..source.clone() } })
                     .await;
             }
             Ok(_) => tracing::error!(

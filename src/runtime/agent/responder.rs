@@ -121,7 +121,7 @@ impl AgentStatusSource for AgentResponder {
     }
 
     fn status(&self) -> AgentStatus {
-        let guard = (!locked(&self.held).databases.is_empty()).then(|| guard::runs(&self.data_dir));
+        let guard = (!locked(&self.held).groups.is_empty()).then(|| guard::runs(&self.data_dir));
         let machine = locked(&self.machine);
         let group = |(group, phase)| GroupStatus {
             may: self.permission(&machine, group, phase),

@@ -51,7 +51,7 @@ impl AgentWatchdog {
     }
 
     /// Closes the device if it is open, because the guard takes over. It would otherwise reset the
-    /// host although the guard stops the primary in time.
+    /// host although the guard stops the services in time.
     pub(super) fn release(&self) {
         if self.status().is_some_and(|status| status.state != WatchdogState::Closed) {
             self.with_device("closed", Watchdog::disarm);

@@ -7,7 +7,7 @@ mod mysql;
 mod patroni;
 mod postgresql;
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::net::{Ipv4Addr, SocketAddr};
 use std::path::{Path, PathBuf};
 use std::time::Duration;
@@ -15,6 +15,8 @@ use std::time::Duration;
 use biplane_config::cluster::{named_sections, socket};
 use biplane_config::reader::{Reader, Section, path};
 use biplane_config::{AGENT_PORT, Faults, limits};
+use biplane_database::EngineSettings;
+use biplane_database::mysql::{MysqlSettings, Start};
 use biplane_io::packet_filter::GateSettings;
 use biplane_kernel::lease::{CheckRule, HookKind};
 use biplane_model::{Address, GroupName, HolderName, HostName, PlaneName, labelled};
@@ -76,6 +78,27 @@ pub struct AgentSettings {
 }
 
 impl AgentSettings {
+    /// Returns the full names of the systemd units that run a group's database servers.
+    pub(crate) fn units_of_stores(&self, group: &GroupName) -> Vec<String> {
+        let stores =
+            self.stores.get(group).into_iter().flatten().filter_map(|it| match &it.engine {
+                StoreEngine::BuiltIn(engine) => Some(engine),
+                StoreEngine::Hooks(_) => None,
+            });
+        let engines =
+            self.databases.get(group).and_then(|it| it.engine.as_ref()).into_iter().chain(stores);
+        let units = engines.filter_map(|engine| match engine {
+            EngineSettings::Postgresql(it) => it.unit.as_deref(),
+            EngineSettings::Mysql(MysqlSettings { start: Start::Unit(unit), .. }) => Some(unit),
+            EngineSettings::Mysql(_) | EngineSettings::Patroni(_) | EngineSettings::Files(_) => {
+                None
+            }
+        });
+        BTreeSet::from_iter(units.map(|it| format!("{}.service", it.trim_end_matches(".service"))))
+            .into_iter()
+            .collect()
+    }
+
     /// Returns whether this file differs from `old` only by further groups.
     pub(crate) fn only_adds_to(&self, old: &Self) -> bool {
         let mut rest = self.clone();

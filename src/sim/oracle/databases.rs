@@ -4,6 +4,7 @@
 //! - A planned switchover, a drill or a rollback loses no acknowledged write, and a failover loses
 //!   at most `max_loss`, unless an operator has accepted more.
 //! - The bound that a switchover records is not below its real loss.
+//! - An application runs on one plane at a time, and its files keep their own `max_loss`.
 //! - A server discards a fork only with an operator's permission, or with `rejoin = "auto"`.
 //! - With `on_loss = "peer"`, the primary is not stopped while only the controllers are away or an
 //!   agent hands over.
@@ -127,6 +128,21 @@ impl Oracle for Databases {
         match observation {
             Observation::Accepted { plane } if *plane != self.primary.0 => {
                 Err(format!("plane {plane} accepts a write, although the other one was promoted"))
+            }
+            Observation::RunsTwice => Err("the application runs on both planes".to_owned()),
+            Observation::FilesLost { epoch, lost } => {
+                let limits = settings.into_iter().flat_map(|it| it.others.values());
+                let is_within = limits.into_iter().all(|it| self.is_within(*lost, it.max_loss));
+                let mut moves =
+                    self.moves.range(..=epoch).filter(|(of, _)| Some(**of) > self.primary.1);
+                if moves.any(|(_, it)| {
+                    it.handover.accepted_loss.is_some() || (is_within && !it.graceful())
+                }) {
+                    return Ok(());
+                }
+                Err(format!(
+                    "the files of epoch {epoch} lack {lost} µs of writes, which no switchover may lose"
+                ))
             }
             Observation::Promoted { plane, epoch, lost } => {
                 lost.map_or(Ok(()), |lost| self.check_loss(*epoch, lost))?;

@@ -154,6 +154,11 @@ fn lacks(params: &Params, absent: &AbsentGroups, action: &Action) -> Option<&'st
         Action::Certificates(action) => (action.member().is_none_or(place), OBSERVERS),
         Action::Receiver { which, .. } => (*which < params.shape.receivers, RECEIVERS),
         Action::Users(_) => (params.workload.is_some(), NO_USERS),
+        Action::Database { trouble, .. } if trouble.needs_application() => (
+            has_database(params)
+                && params.shape.database.is_some_and(|it| it.application.is_some()),
+            "there is no application: write `cluster database application TIME` above",
+        ),
         Action::Database { .. } => (has_database(params), NO_DATABASE),
         Action::Program { hook: biplane_kernel::switchover::Hook::Wake, .. } => {
             (params.shape.wake.is_some(), NO_WAKE)

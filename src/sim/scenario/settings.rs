@@ -89,18 +89,20 @@ pub(super) fn cluster(shape: &mut Shape, words: &[&str]) -> Result<(), String> {
 /// Parses the pairs of key and value that follow `cluster database`.
 fn read_database(words: &[&str]) -> Result<DatabaseShape, String> {
     let max_loss = MaxLoss::AtMost(std::time::Duration::from_secs(10));
-    let mut database = DatabaseShape { max_loss, rejoin: Rejoin::Ask, peer: true };
+    let mut database =
+        DatabaseShape { max_loss, rejoin: Rejoin::Ask, peer: true, application: None };
     for pair in words.chunks(2) {
         match pair {
             ["max_loss", "none"] => database.max_loss = MaxLoss::None,
             ["max_loss", span] => database.max_loss = MaxLoss::AtMost(at_least(span, 3 * SECOND)?),
+            ["application", span] => database.application = Some(at_least(span, 0)?),
             ["rejoin", "ask"] => database.rejoin = Rejoin::Ask,
             ["rejoin", "auto"] => database.rejoin = Rejoin::Auto,
             ["on_loss", "peer"] => database.peer = true,
             ["on_loss", "stop"] => database.peer = false,
             _ => {
                 return Err(format!(
-                    "`{}` is not a setting of a database: write max_loss TIME|none, rejoin ask|auto or on_loss peer|stop",
+                    "`{}` is not a setting of a database: write max_loss TIME|none, rejoin ask|auto, on_loss peer|stop or application TIME",
                     pair.join(" ")
                 ));
             }
@@ -109,13 +111,15 @@ fn read_database(words: &[&str]) -> Result<DatabaseShape, String> {
     Ok(database)
 }
 
-fn write_database(DatabaseShape { max_loss, rejoin, peer }: DatabaseShape) -> String {
+fn write_database(DatabaseShape { max_loss, rejoin, peer, application }: DatabaseShape) -> String {
     let max_loss = match max_loss {
         MaxLoss::None => "none".to_owned(),
         MaxLoss::AtMost(limit) => span(limit),
     };
     let on_loss = if peer { "peer" } else { "stop" };
-    format!("cluster database max_loss {max_loss} rejoin {rejoin} on_loss {on_loss}")
+    let application =
+        application.map(|it| format!(" application {}", span(it))).unwrap_or_default();
+    format!("cluster database max_loss {max_loss} rejoin {rejoin} on_loss {on_loss}{application}")
 }
 
 /// Parses a safety rule, which constrains where the groups `mail` and `shop` may be and how they

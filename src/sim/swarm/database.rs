@@ -26,6 +26,7 @@ pub(super) fn settle(shape: &mut Shape, rng: &mut Rng) {
         max_loss: *rng.pick(&[MaxLoss::None, limit(3), limit(3), limit(10)]),
         rejoin: if rng.chance(700) { Rejoin::Auto } else { Rejoin::Ask },
         peer: rng.chance(750),
+        application: None,
     });
     shape.exclusive = Some(Duration::from_secs(rng.between(3, 5)));
     shape.keep = false;
@@ -177,7 +178,7 @@ impl Plan {
         for _ in 0..5 {
             let (at, span) = (at + rng.below(8 * SECOND), MS + rng.small(12 * SECOND));
             if rng.chance(650) {
-                let trouble = *rng.pick(&DatabaseTrouble::ALL);
+                let trouble = *rng.pick(&DatabaseTrouble::of_servers());
                 self.trouble(at, rng.place(2), trouble, span);
             } else {
                 let trouble = *rng.pick(&AgentTrouble::ALL);

@@ -221,7 +221,7 @@ fn fault(rng: &mut Rng, plan: &Plan, to: usize) -> Disturbance {
     if shape.database.is_some() && rng.chance(300) {
         return vec![(
             0,
-            Action::Database { plane, trouble: *rng.pick(&DatabaseTrouble::ALL), span },
+            Action::Database { plane, trouble: *rng.pick(&DatabaseTrouble::of_servers()), span },
         )];
     }
     if shape.exclusive.is_some() && rng.chance(350) {

@@ -75,6 +75,12 @@ impl Holders {
                 unwell,
                 processes: Default::default(),
             },
+            AgentOutput::Processes(processes) => Asked::Started {
+                holder,
+                acts: Default::default(),
+                unwell: Default::default(),
+                processes,
+            },
             AgentOutput::Return(fences) => {
                 let ran = &self.hosts[which].ran;
                 let after = ran.iter().copied().filter(|run| *run != holder.run).collect();
@@ -191,6 +197,10 @@ impl Holders {
             }
             (AgentOutput::Unwell(reported), _) => {
                 AgentInput::UnwellTold { told: reported, unseated }
+            }
+            (AgentOutput::Processes(reports), _) => {
+                let accepted = reports.into_iter().filter(|(group, _)| !refused.contains(group));
+                AgentInput::ProcessesTold(accepted.map(|(group, it)| (group, it.seq)).collect())
             }
             (AgentOutput::Return(fences), _) => AgentInput::Returned(fences),
             (AgentOutput::Resign(groups), _) => AgentInput::Resigned(groups),

@@ -151,7 +151,9 @@ impl Holders {
         let agents = agent.groups().filter(|_| gateway_of(which).is_none());
         let agents = agents.filter(|group| !with_database.contains(*group));
         let checks = agents.map(|group| (group.clone(), rule)).collect();
-        let agent = agent.with_checks(checks);
+        let mut agent = agent.with_checks(checks);
+        self.add_application(which, &mut agent);
+        let host = &mut self.hosts[which];
         host.machine = Some(Box::new(agent));
         let generation = host.kept.values().map(|epoch| epoch.generation).max();
         host.newest = first_index_of(generation.unwrap_or_default());
@@ -176,7 +178,10 @@ impl Holders {
         }
         let from_here = matches!(
             input,
-            AgentInput::Kept { .. } | AgentInput::HookEnded { .. } | AgentInput::StateRead { .. }
+            AgentInput::Kept { .. }
+                | AgentInput::HookEnded { .. }
+                | AgentInput::StateRead { .. }
+                | AgentInput::ServerRead { .. }
         );
         if host.sleeps(env.now) && !from_here {
             return;
@@ -222,6 +227,7 @@ impl Holders {
         let Some(mut machine) = self.hosts[which].machine.take() else { return };
         env.trace.digest.word(env.now ^ ((which as u64) << 56));
         self.store_entry(which, &input);
+        self.note_units(which, &mut machine, env.now);
         let rights = outlasting(&machine, moment, &input);
         let handled = catch_unwind(AssertUnwindSafe(|| machine.handle(moment, input)));
         if let Err(panic) = handled {
@@ -372,7 +378,7 @@ impl Holders {
             return env.queue.put(until + MS, ends);
         }
         host.hooks.remove(&group);
-        if hook == HookKind::Check {
+        if hook == HookKind::Check && !self.runs_engine(which, &group) {
             let well = !killed && !is_sick(env, which);
             if !well {
                 env.see(Class::CheckFailed);

@@ -9,7 +9,7 @@ use crate::hold::{Activity, Hold};
 use crate::limits::{HELD, RELEASED_AT_FIRST, SESSION_IDLE};
 
 const fn hold(for_ms: u64) -> Option<UserHold> {
-    Some(UserHold { id: 7, after_ms: 0, for_ms })
+    Some(UserHold { id: 7, after_ms: 0, for_ms, closes_streams: false })
 }
 
 #[tokio::test]

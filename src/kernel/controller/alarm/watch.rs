@@ -38,6 +38,7 @@ use crate::controller::switchover::followers::gateway_behind_reason;
 use crate::controller::switchover::hooks::RunningHooks;
 use crate::controller::users::alarm::conditions_of_users;
 use crate::controller::users::vanished::conditions_of_vanished;
+use crate::controller::view::agent_problems::unproven_health;
 use crate::controller::view::show::denied;
 use crate::controller::{Context, limits};
 use crate::ledger::{AlarmKind, AskState, Evidence, GroupState, Ledger};
@@ -340,6 +341,12 @@ impl AlarmSources<'_> {
         let agents = self.soft.holders.listener(self.cx).agents_in_trouble(&self.cx.ledger);
         for (subject, (group, text)) in agents {
             all.add(AlarmKind::Agent, &subject, text).group = Some(group);
+        }
+        for group in self.cx.ledger.tenures().keys() {
+            if let Some(text) = unproven_health(&self.cx.ledger, group) {
+                all.add(AlarmKind::Check, &format!("health of {group}"), text).group =
+                    Some(group.clone());
+            }
         }
         for (group, text) in overdue_drills(self.cx) {
             all.add_of_group(AlarmKind::Drill, &group, text);

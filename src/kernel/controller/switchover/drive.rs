@@ -18,10 +18,10 @@ use crate::controller::round::standby::is_up_by_reports;
 use crate::controller::view::agent_problems::missing_standby_agent;
 use crate::controller::{Context, Sink, limits};
 use crate::health::Verdict;
-use crate::lease::{ProcessState, Proof};
+use crate::lease::{FailedFence, Proof};
 use crate::ledger::{Evidence, FenceProof};
 use crate::policy::Hold;
-use crate::switchover::{Event, Hook, Kind, State, Step, Switchover};
+use crate::switchover::{Event, Hook, Kind, Origin, State, Step, Switchover};
 
 /// The health votes' verdict on the target of a switchover that is fencing.
 enum TargetHealth {
@@ -351,20 +351,25 @@ impl Driver<'_> {
         runs
     }
 
-    /// Returns the time from which a planned move of a database stops waiting for the promotion. It
-    /// returns only once, so that it cannot interrupt a slow promotion again and again.
+    /// Returns the time from which a move stops waiting for its target: at once if the application's start has failed, and
+    /// in a planned move of a database, also if the promotion is late. It returns only once, so that it cannot
+    /// interrupt a slow promotion again and again.
     fn return_time(&mut self, switchover: &Switchover) -> Option<Moment> {
-        let (settings, _) = self.cx.ledger.database(&switchover.group)?;
-        let has_returned = switchover.steps.iter().any(|it| it.step == Step::Undoing);
-        if !switchover.graceful() || has_returned {
+        if switchover.kind == Kind::Forced
+            || switchover.origin == Some(Origin::FailedTarget)
+            || switchover.steps.iter().any(|it| it.step == Step::Undoing)
+        {
             return None;
         }
-        let starting = self.cx.ledger.starting_processes(switchover).map(|it| it.state);
+        if self.cx.ledger.has_failed_start(switchover) {
+            return Some(self.cx.now);
+        }
+        let (settings, _) =
+            self.cx.ledger.database(&switchover.group).filter(|_| switchover.graceful())?;
         Some(match switchover.state {
             State::Stuck => self.cx.now,
-            _ if starting == Some(ProcessState::StartFailed) => self.cx.now,
             // Its stores have taken over, and its agent reports when the start has had its time.
-            _ if starting.is_some() => Moment::NEVER,
+            _ if self.cx.ledger.starting_processes(switchover).is_some() => Moment::NEVER,
             _ => {
                 self.fencing.opened_at(self.cx, switchover.id)
                     + settings.within
@@ -373,18 +378,20 @@ impl Driver<'_> {
         })
     }
 
-    /// Takes the lease back from a standby that has not been promoted in time, if it does.
+    /// Takes the lease back from a target that has not started in time, if it does.
     fn return_if_due(&mut self, switchover: &Switchover) -> bool {
-        let Switchover { id, group, to, .. } = switchover;
-        let is_due = self.return_time(switchover).is_some_and(|at| at <= self.cx.now)
-            && self.cx.ledger.may_return(switchover);
-        let Some((settings, status)) = self.cx.ledger.database(group).filter(|_| is_due) else {
+        let (ledger, Switchover { id, group, to, .. }) = (&self.cx.ledger, switchover);
+        let is_due = self.return_time(switchover).is_some_and(|at| at <= self.cx.now);
+        if !is_due || !ledger.may_return(switchover) {
             return false;
-        };
-        let note = status.server(to).and_then(|server| server.note.as_ref());
-        let why = match self.cx.ledger.starting_processes(switchover) {
-            Some(report) => reasons::application_not_started(group, to, &report.error),
-            None => reasons::database_not_promoted(&settings.name, to, &settings.within, &note),
+        }
+        let why = match (ledger.starting_processes(switchover), ledger.database(group)) {
+            (Some(report), _) => reasons::application_not_started(group, to, &report.error),
+            (None, Some((settings, status))) => {
+                let note = status.server(to).and_then(|server| server.note.as_ref());
+                reasons::database_not_promoted(&settings.name, to, &settings.within, &note)
+            }
+            (None, None) => return false,
         };
         self.steps.advance(self.out, *id, Event::Undo, why);
         true
@@ -393,7 +400,7 @@ impl Driver<'_> {
     /// Waits for a holder on the target to start the service, then changes the route. If none
     /// starts in time, the switchover is stuck.
     fn drive_activating(&mut self, switchover: &Arc<Switchover>) {
-        let Switchover { id, group, to, epoch, .. } = &**switchover;
+        let Switchover { id, group, from, to, epoch, .. } = &**switchover;
         let (Some(lease), Some(epoch)) = (self.cx.ledger.tenure(group), *epoch) else { return };
         if self.route_if_started(switchover) || self.return_if_due(switchover) {
             return;
@@ -403,7 +410,10 @@ impl Driver<'_> {
         let start = exclusive.map_or(limits::RECEIPT_LOST, |exclusive| exclusive.start);
         let start = start + self.cx.ledger.time_for_processes(switchover);
         let due = self.fencing.opened_at(self.cx, *id) + start + self.cx.speeds.allowance();
-        if self.cx.now < due {
+        // With no plane to return to, only a person can help.
+        let needs_person = self.cx.ledger.has_failed_start(switchover)
+            && !is_up_by_reports(&self.cx.ledger, group, from);
+        if self.cx.now < due && !needs_person {
             let returns = self.return_time(switchover).filter(|at| *at > self.cx.now);
             self.fencing.wait_until(*id, returns.map_or(due, |at| at.min(due)));
             return;
@@ -425,7 +435,10 @@ impl Driver<'_> {
             }
             None => reasons::no_holder_started(&holders),
         };
-        let note = reasons::activation_timed_out(&to, &epoch, &start, &who, &id);
+        let note = match needs_person {
+            true => reasons::application_start_repeated(&who),
+            false => reasons::activation_timed_out(&to, &epoch, &start, &who, &id),
+        };
         self.steps.advance(self.out, *id, Event::Strand, note);
     }
 
@@ -480,11 +493,15 @@ impl Driver<'_> {
     /// stop, records that for an alarm.
     fn wait_for_holders(&mut self, switchover: &Switchover, due: Moment) {
         self.fencing.wait_until(switchover.id, due);
-        let keeps = self.cx.ledger.tenure(&switchover.group).is_some_and(|lease| lease.keeps());
-        if keeps && due == Moment::NEVER {
-            let why = reasons::agents_not_stopped();
-            self.fencing.note_no_active_plane(self.cx, switchover.id, why);
-        }
+        let lease = self.cx.ledger.tenure(&switchover.group);
+        let Some(lease) = lease.filter(|it| it.keeps() && due == Moment::NEVER) else { return };
+        let why = match lease.failed_fence() {
+            Some(FailedFence { agent, host, error }) => {
+                reasons::agent_cannot_stop(agent, host, &error)
+            }
+            None => reasons::agents_not_stopped(),
+        };
+        self.fencing.note_no_active_plane(self.cx, switchover.id, why);
     }
 }
 

@@ -111,7 +111,10 @@ impl RunningHooks {
         let behind = measured && cx.ledger.caught_up(switchover).is_err();
         let awaits_stop_report = cx.ledger.tenure(group).is_some_and(|lease| lease.keeps())
             && waits.fence_proof(cx, group).is_err();
-        let way_out = if awaits_stop_report {
+        let failed = cx.ledger.tenure(group).and_then(|lease| lease.failed_fence());
+        let way_out = if let Some(failed) = failed {
+            reasons::advice_remove_agent(group, failed.host, failed.agent)
+        } else if awaits_stop_report {
             reasons::advice_certify_fence(&group)
         } else if behind && cx.ledger.database(group).is_some() {
             // Without a guarantee the bound is unknown, or grows while the operator types.

@@ -9,7 +9,10 @@ use biplane_model::{GroupName, PlaneName, Reason, reasons};
 use super::leases::{AgentProblem, LeaseStatus, UnreturnedStatus};
 use super::states::OnLoss;
 use crate::controller::lease::contacts::HolderLiveness;
-use crate::lease::{GroupLease, RegisteredHolder, Registration, RegistrationState};
+use crate::lease::{
+    GroupLease, HealthPage, ProcessReport, ProcessState, RegisteredHolder, Registration,
+    RegistrationState,
+};
 use crate::ledger::{Cluster, Ledger};
 
 impl HolderLiveness<'_> {
@@ -175,6 +178,12 @@ impl HolderLiveness<'_> {
                 all.insert(format!("service of {group}"), (group.clone(), text));
             }
         }
+        for group in ledger.tenures().keys() {
+            for unit in running_units(ledger, group).flat_map(|it| &it.units.failed) {
+                let text = reasons::application_unit_failed(unit, group);
+                all.insert(format!("{unit} of {group}"), (group.clone(), text));
+            }
+        }
         for (host, here) in ledger.unreturned() {
             for (name, left) in here {
                 let Some(group) = left.groups.first() else { continue };
@@ -188,8 +197,26 @@ impl HolderLiveness<'_> {
     }
 }
 
-/// Describes an agent's problem. A database differs from other services, because a guard process
-/// stops it when its lease ends, even if the agent is gone.
+/// Returns the reports about a group's running units, unless its administrator is at work on them.
+fn running_units<'a>(
+    ledger: &'a Ledger,
+    group: &GroupName,
+) -> impl Iterator<Item = &'a ProcessReport> + use<'a> {
+    let is_left_alone = ledger.maintenance(group).is_some();
+    ledger.processes(group).filter(move |it| it.state == ProcessState::Running && !is_left_alone)
+}
+
+/// Returns why a failure of the application would not move the group.
+pub(crate) fn unproven_health(ledger: &Ledger, group: &GroupName) -> Option<Reason> {
+    running_units(ledger, group).find_map(|it| match it.units.health.as_ref()? {
+        HealthPage::Unproven(why) => {
+            Some(reasons::application_health_unproven(group, &it.plane, why))
+        }
+        HealthPage::Proven(_) => None,
+    })
+}
+
+/// Describes an agent's problem.
 fn describe(
     ledger: &Ledger,
     trouble: &AgentProblem,
@@ -206,6 +233,12 @@ fn describe(
         }
         Some((database, _)) if expires && matches!(trouble, AgentProblem::Silent(_)) => {
             reasons::data_agent_unreachable(name, host, &database.name)
+        }
+        None if expires
+            && ledger.application_entry(group).is_some()
+            && matches!(trouble, AgentProblem::Silent(_)) =>
+        {
+            reasons::agent_silent_under_guard(name, host, group)
         }
         _ => trouble.words(group, &holder.plane, (name, host)),
     }

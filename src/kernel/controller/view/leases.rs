@@ -256,8 +256,12 @@ impl LeaseStatus {
             enforcement: settings.enforcement.as_str().to_owned(),
             // A lease that was granted without an end lasts until the next fence, even if the
             // settings have changed since.
-            on_loss: if settings.terms.keep || lease.keeps() { OnLoss::Keep } else { OnLoss::Stop }
-                .to_string(),
+            on_loss: if settings.terms.keep || (lease.keeps() && lease.failed_fence().is_none()) {
+                OnLoss::Keep
+            } else {
+                OnLoss::Stop
+            }
+            .to_string(),
             plane: active.map(|(plane, _)| plane.clone()),
             epoch: lease.last(),
             fence,

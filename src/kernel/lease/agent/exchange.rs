@@ -109,6 +109,8 @@ pub enum AgentInput {
     Leave,
     /// Like `Leave`, but a database's primary keeps running for the agent's next process.
     HandOver,
+    /// Like `HandOver`, for every service.
+    Restart,
     /// The result of `ReadState`.
     StateRead {
         group: GroupName,

@@ -15,6 +15,7 @@ use super::super::renewal::{Holder, Renewal};
 use super::super::terms::Terms;
 use super::database::Server;
 use super::exchange::{AgentOutput, CheckRule, HookKind, RETRY_INTERVAL};
+use super::failed_fence::FenceAttempts;
 use super::processes::Processes;
 use super::watch::WatchdogState;
 use super::writes::Writes;
@@ -84,6 +85,14 @@ pub(super) struct AgentGroup {
     /// Whether an earlier process of the agent has left the processes running under a lease.
     #[serde(default)]
     pub(super) inherits_processes: bool,
+    /// Whether the processes ran before their first agent, and are left alone.
+    #[serde(default)]
+    pub(super) is_spared: bool,
+    /// Whether such processes get `Stop` before the initial `fence` hook.
+    #[serde(default)]
+    pub(super) owes_clean_stop: bool,
+    #[serde(default)]
+    pub(super) fence_attempts: Option<FenceAttempts>,
 }
 
 impl AgentGroup {
@@ -129,6 +138,9 @@ impl AgentGroup {
             server: None,
             processes: None,
             inherits_processes: false,
+            is_spared: false,
+            owes_clean_stop: false,
+            fence_attempts: None,
         }
     }
 
@@ -210,12 +222,22 @@ impl AgentGroup {
         }
         let free = self.hook.is_none() && self.not_before <= now;
         if !self.cleared {
-            if free {
+            if free && std::mem::take(&mut self.owes_clean_stop) {
+                // During a fence, the controllers wait no longer than for a lease.
+                let by = now
+                    + if self.hold.owed().is_some() {
+                        self.hold.stop_time()
+                    } else {
+                        self.stop_limit()
+                    };
+                self.run(group, (HookKind::Stop, None), "it runs without a lease", by, out);
+            } else if free {
                 let why = match () {
                     () if self.unleased => "it runs without a lease",
                     () if self.anew => "its lease begins",
                     () => AGENT_STARTS,
                 };
+                self.on_fence_begun(now, now + time_limit);
                 self.run(group, (HookKind::Fence, None), why, now + time_limit, out);
             }
             return;
@@ -235,6 +257,7 @@ impl AgentGroup {
             {
                 if let Some(HolderAction::Start { epoch, by }) = self.hold.order(now) {
                     self.server.iter_mut().for_each(|it| it.writes.on_start(&it.state));
+                    self.is_spared &= self.awaits_adoption();
                     self.on_activation(now);
                     self.run(group, (HookKind::Activate, Some(epoch)), "it may act", by, out);
                     // Recovery may take long, so the hook is killed only when the lease ends.
@@ -304,6 +327,9 @@ impl AgentGroup {
             () if self.hold.has_given_up() => "its check failed",
             () => "its lease ends",
         };
+        if hook == HookKind::Fence {
+            self.on_fence_begun(now, by);
+        }
         self.run(group, (hook, Some(epoch)), reason, by, out);
     }
 
@@ -327,9 +353,11 @@ impl AgentGroup {
             server.on_hook_end(hook, well, now);
         }
         self.on_process_hook_end(hook, well, now);
+        self.on_stop_ended(hook, well, now);
         match (hook, well) {
             (HookKind::Activate, true) => {
                 self.server.iter_mut().for_each(|it| it.writes = Writes::Unbounded);
+                self.is_spared = false;
                 self.hold.started();
                 self.on_started(now);
             }
@@ -462,6 +490,7 @@ impl AgentGroup {
 
     pub(super) fn due(&self, plane: &PlaneName, now: Moment) -> Moment {
         let mut due = self.hold.due().min(self.database_due(now)).min(self.processes_due(now));
+        due = due.min(self.failed_fence_due());
         if let Some((_, by)) = self.hook.filter(|_| !self.killed) {
             due = due.min(by);
         }

@@ -9,8 +9,9 @@ use serde::{Deserialize, Serialize};
 
 use super::Agent;
 use super::exchange::{AgentOutput, HookKind, RETRY_INTERVAL};
+use super::failed_fence;
 use super::held::AgentGroup;
-use crate::lease::{Phase, ProcessOrder, ProcessReport, ProcessState};
+use crate::lease::{Phase, ProcessOrder, ProcessReport, ProcessState, UnitFacts};
 
 /// Delay before a start that failed is repeated.
 const START_RETRY: Duration = Duration::from_secs(2);
@@ -35,6 +36,9 @@ pub(super) struct Processes {
     /// True from the announcement of a pause until the end of the start that follows it.
     #[serde(default)]
     holds_users: bool,
+    /// Present for systemd units. `Start` starts them even in a group without a store, so that a failure is reported.
+    #[serde(default)]
+    units: Option<UnitFacts>,
     start_began: Moment,
     start_took: Option<Duration>,
     start_at: Moment,
@@ -64,12 +68,21 @@ impl Agent {
             stopped_for: None,
             is_paused: false,
             holds_users: false,
+            units: None,
             start_began: Moment::ZERO,
             start_took: None,
             start_at: Moment::ZERO,
             sent: None,
             seq: 0,
         });
+    }
+
+    /// Notes that a group's processes are systemd units, and what is known about them.
+    pub fn note_units(&mut self, group: &GroupName, facts: &UnitFacts) {
+        let processes = self.groups.get_mut(group).and_then(|it| it.processes.as_mut());
+        if let Some(processes) = processes.filter(|it| it.units.as_ref() != Some(facts)) {
+            processes.units = Some(facts.clone());
+        }
     }
 
     /// Returns whether a planned stop has succeeded, and nothing was started since.
@@ -106,10 +119,10 @@ impl Agent {
 
     pub(super) fn send_process_reports(&mut self) {
         let now = self.now;
-        let due = self
-            .groups
-            .iter_mut()
-            .filter_map(|(group, held)| Some((group.clone(), held.process_report(now)?)));
+        let due = self.groups.iter_mut().filter_map(|(group, held)| {
+            let report = held.failed_fence_report(now).or_else(|| held.process_report(now))?;
+            Some((group.clone(), report))
+        });
         let reports = BTreeMap::from_iter(due);
         if !reports.is_empty() {
             self.outputs.push_back(AgentOutput::Processes(reports));
@@ -120,6 +133,10 @@ impl Agent {
 impl AgentGroup {
     pub(super) fn process_state(&self) -> Option<ProcessState> {
         self.processes.as_ref().map(|it| it.state)
+    }
+
+    pub(super) fn stop_limit(&self) -> Duration {
+        self.processes.as_ref().map_or(Duration::ZERO, |it| it.limits.stop)
     }
 
     /// Returns whether a group that has the lease could serve users.
@@ -183,7 +200,7 @@ impl AgentGroup {
         }
     }
 
-    /// Notes that `activate` has begun. Without a store, that hook starts the processes too.
+    /// Notes that `activate` has begun. Without a store or units, that hook starts the processes too.
     pub(super) fn on_activation(&mut self, now: Moment) {
         if let Some(processes) = &mut self.processes {
             (processes.state, processes.start_began, processes.start_at) =
@@ -195,7 +212,7 @@ impl AgentGroup {
         let has_store = self.server.is_some();
         let Some(processes) = &mut self.processes else { return };
         processes.state = match (hook, succeeded) {
-            (HookKind::Activate, _) if has_store => return,
+            (HookKind::Activate, _) if has_store || processes.units.is_some() => return,
             (HookKind::Start | HookKind::Activate, true) => {
                 processes.start_took = Some(now.since(processes.start_began));
                 ProcessState::Running
@@ -229,6 +246,7 @@ impl AgentGroup {
             stop_within_ms: whole_ms(processes.limits.stop),
             start_took_ms: processes.start_took.map(whole_ms),
             error: None,
+            units: processes.units.clone().unwrap_or_default(),
         };
         match &processes.sent {
             Some(sent) if sent.report == report && now < sent.repeat_at => return None,
@@ -242,6 +260,9 @@ impl AgentGroup {
     }
 
     pub(super) fn on_process_report_accepted(&mut self, seq: u64) {
+        if seq == failed_fence::SEQ {
+            return self.on_failed_fence_told();
+        }
         let sent = self.processes.as_mut().and_then(|processes| processes.sent.as_mut());
         if let Some(sent) = sent.filter(|sent| sent.report.seq == seq) {
             sent.repeat_at = Moment::NEVER;

@@ -23,7 +23,13 @@ impl Agent {
 
 impl AgentGroup {
     fn why_not_ready(&self, plane: &PlaneName, now: Moment) -> Option<&'static str> {
-        let Some(entry) = &self.entry else { return Some("no controller has sent it this group") };
+        let Some(entry) = &self.entry else {
+            return self
+                .hold
+                .right(now)
+                .is_none()
+                .then_some("no controller has sent it this group");
+        };
         let here = entry.plane.as_ref() == Some(plane);
         // While its plane is fenced, the agent sends no renewals and so gets no replies. That
         // silence must not make it unready, because it could still start the service.

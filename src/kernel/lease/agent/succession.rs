@@ -1,5 +1,5 @@
-//! Passes a running primary from one process of an agent to the next, so that a restart of the
-//! agent does not stop the database.
+//! Passes a running service from one process of an agent to the next, so that a restart of the
+//! agent does not stop it.
 //!
 //! The next process inherits the end of the lease, on the same host's clock. Its registration names
 //! its predecessor, so every fence waits for it instead.
@@ -16,7 +16,7 @@ use crate::lease::database::Guarantor;
 use crate::lease::entry::LeaseEntry;
 use crate::lease::held_lease::Phase;
 
-/// The lease of a database that may be accepting writes. The runtime stores it for the guard and
+/// The lease of a service that may be running. The runtime stores it for the guard and
 /// for the agent's next process. Its times are valid only until the host reboots.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct LeaseRecord {
@@ -32,6 +32,9 @@ pub struct LeaseRecord {
     /// Whether the group has processes, and they run.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     has_processes: bool,
+    /// Whether a service without a database has started, and is not being stopped.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    has_started: bool,
 }
 
 impl LeaseRecord {
@@ -59,11 +62,10 @@ pub struct DatabaseSetup {
 }
 
 impl Agent {
-    /// Returns the record of a group's database, or `None` if it accepts no writes. It must be
+    /// Returns the record of a group, or `None` if its service is stopped. It must be
     /// stored before the outputs of the same input are carried out.
     pub fn lease_record(&self, group: &GroupName) -> Option<LeaseRecord> {
         let held = self.groups.get(group)?;
-        let server = held.server.as_ref()?;
         let (epoch, runs) = match held.hold.phase() {
             Phase::Stopped {} => return None,
             Phase::Acting { epoch } => (epoch, true),
@@ -71,7 +73,7 @@ impl Agent {
         };
         let database = held.entry.as_ref().and_then(|entry| entry.database.as_ref());
         let max_loss = database.map_or(MaxLoss::None, |database| database.max_loss);
-        let guarantor = server.guarantor.as_ref().filter(|_| runs);
+        let guarantor = held.server.as_ref().and_then(|it| it.guarantor.as_ref()).filter(|_| runs);
         Some(LeaseRecord {
             epoch,
             ends: held.hold.granted_until().unwrap_or_default(),
@@ -79,22 +81,41 @@ impl Agent {
             guarantor: guarantor.map(|it| it.for_successor(max_loss)),
             stopped_by: held.hold.ends().unwrap_or_default(),
             has_processes: held.processes.is_some() && held.has_started(),
+            has_started: runs && held.server.is_none(),
         })
+    }
+
+    /// Takes over the running service of a new group without a database, if its lease still lasts.
+    pub fn adopt_service(&mut self, group: &GroupName, record: &LeaseRecord) {
+        let Some(held) = self.groups.get_mut(group).filter(|it| it.server.is_none()) else {
+            return;
+        };
+        if record.has_started && held.adopt(record, self.now) {
+            // Until the first lease table, the time for a stop would be that of the initial `fence` hook.
+            held.hold.set_stop_time(record.stop);
+        }
     }
 }
 
 impl AgentGroup {
+    /// Returns whether the lease still lasts.
+    fn adopt(&mut self, record: &LeaseRecord, now: Moment) -> bool {
+        if now >= record.stop_at() || self.hold.is_fenced(record.epoch) {
+            return false;
+        }
+        self.hold.adopt(record.epoch, record.ends, record.stop);
+        (self.cleared, self.inherits_processes) = (true, record.has_processes);
+        true
+    }
+
     /// Gives a new group its database, and adopts the primary if its lease still lasts.
     pub(super) fn set_up_database(&mut self, setup: DatabaseSetup, now: Moment) {
         let DatabaseSetup { key, entry, record } = setup;
         let mut server = Server::new(key, now);
         if let Some(record) = record
             && record.guarantor.is_some()
-            && now < record.stop_at()
-            && !self.hold.is_fenced(record.epoch)
+            && self.adopt(&record, now)
         {
-            self.hold.adopt(record.epoch, record.ends, record.stop);
-            (self.cleared, self.inherits_processes) = (true, record.has_processes);
             server.guarantor = record.guarantor;
         }
         self.server = Some(server);

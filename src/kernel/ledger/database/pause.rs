@@ -27,7 +27,12 @@ impl Ledger {
     pub(crate) fn hold_for_pause(&self, group: &GroupName) -> Option<UserHold> {
         let id = self.pause(group)?.hold?;
         let for_ms = whole_ms(limits::USERS_HELD_FOR_RESTART);
-        self.has_paused_processes(group).then_some(UserHold { id, after_ms: 0, for_ms })
+        self.has_paused_processes(group).then_some(UserHold {
+            id,
+            after_ms: 0,
+            for_ms,
+            closes_streams: true,
+        })
     }
 }
 

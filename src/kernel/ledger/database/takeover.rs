@@ -49,10 +49,13 @@ impl Ledger {
     /// give its writes back. That allows its fence. Only the reports after the fence allow the return.
     pub(crate) fn may_return(&self, switchover: &Switchover) -> bool {
         let Switchover { group, from, to, state, stuck_in, epoch, .. } = switchover;
-        let (Some((_, status)), Some(lease), Some(epoch)) =
-            (self.database(group), self.tenure(group), *epoch)
-        else {
-            return false;
+        let (Some(lease), Some(epoch)) = (self.tenure(group), *epoch) else { return false };
+        let awaits_target = (*state == State::Activating || *stuck_in == Some(State::Activating))
+            && lease.active() == Some((to, epoch))
+            && lease.acting(to, epoch).1 == 0
+            && self.routes().get(group).is_some_and(|route| route.plane == *from);
+        let Some((_, status)) = self.database(group) else {
+            return awaits_target && self.may_return_without_data(switchover);
         };
         let hangs = self.has(Ruleset::V14)
             && status.server(to).is_some_and(|it| it.role == DatabaseRole::Unresponsive)
@@ -62,12 +65,17 @@ impl Ledger {
             && status.last_primary.as_ref().is_some_and(|(last, _)| last == to)
             && status.has_guarantee();
         self.has(Ruleset::V13)
-            && (*state == State::Activating || *stuck_in == Some(State::Activating))
-            && lease.active() == Some((to, epoch))
-            && lease.acting(to, epoch).1 == 0
-            && self.routes().get(group).is_some_and(|route| route.plane == *from)
+            && awaits_target
             && (was_never_promoted(status, to, from) || hangs || can_hand_back)
             && self.primary_down(group, from).is_none()
+    }
+
+    /// With a hook `replication`, the target may have taken writes that its source lacks.
+    fn may_return_without_data(&self, switchover: &Switchover) -> bool {
+        self.has(Ruleset::V15)
+            && self.has_failed_start(switchover)
+            && self.hooks(switchover).is_none_or(|it| it.replication.is_none())
+            && self.reported(&switchover.group, &switchover.from).good()
     }
 
     /// Returns the evidence that the last primary, which is on `from`, could not run again.

@@ -8,6 +8,7 @@ use std::time::Duration;
 use biplane_model::mutants::{self, Mutant, PLANTABLE};
 use biplane_model::{Epoch, GroupName, HolderName, HostName, PlaneName, reasons};
 
+use super::application::note_health;
 use super::proof::FenceProof;
 use super::unreturned::{note_replaced, note_silent, unconfirmed_agents};
 use crate::lease::{
@@ -47,6 +48,7 @@ impl Ledger {
                 LeaseEntry {
                     database,
                     processes: self.process_order(group),
+                    application: self.application_entry(group).map(Box::new),
                     ..LeaseEntry::new(lease, timeout)
                 },
             )
@@ -145,13 +147,17 @@ pub(crate) fn started(
         {
             refused.insert(group, why);
         } else {
+            note_health(ledger, &group);
             release_if_started(ledger, entry, &group);
         }
     }
     for (group, report) in unwell {
         let registered = RegisteredHolder { plane: report.plane.clone(), holder: holder.clone() };
         match change_lease(&mut ledger.leases, entry, &group, |t| t.unwell(&registered, &report)) {
-            Ok(()) => emit_unhealthy_event(ledger, entry, holder, group, &report),
+            Ok(()) => {
+                note_health(ledger, &group);
+                emit_unhealthy_event(ledger, entry, holder, group, &report);
+            }
             Err(why) => drop(refused.insert(group, why)),
         }
     }

@@ -1,6 +1,7 @@
 //! The leases of exclusive groups: the active plane, the holders that a fence waits for, and
 //! fencing devices.
 
+pub(super) mod application;
 pub(super) mod device;
 pub(super) mod exclusivity;
 pub(super) mod fence;

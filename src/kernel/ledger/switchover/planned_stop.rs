@@ -7,8 +7,9 @@ use std::time::Duration;
 use biplane_model::{DATABASE_TEXT, GroupName, Reason, reasons};
 
 use super::user_hold::release_if_started;
-use crate::lease::{Holder, ProcessOrder, ProcessReport, ProcessState};
+use crate::lease::{Holder, ProcessOrder, ProcessReport, ProcessState, UnitFacts};
 use crate::ledger::database::pause::note_pause;
+use crate::ledger::lease::application::note_health;
 use crate::ledger::lease::fence::change_lease;
 use crate::ledger::state::{Entry, Ledger};
 use crate::ledger::{RefusalReason, Ruleset};
@@ -69,11 +70,16 @@ impl Ledger {
         })
     }
 
-    /// Returns the further time that the processes on a switchover's target have for their start.
+    /// Returns whether an agent on a switchover's target has said that the start has failed.
+    pub(crate) fn has_failed_start(&self, switchover: &Switchover) -> bool {
+        self.starting_processes(switchover).is_some_and(|it| it.state == ProcessState::StartFailed)
+    }
+
+    /// Returns the further time that the processes on a switchover's target have for their start. It stays the same
+    /// when they have started, because the report that the group serves comes apart from that one.
     pub(crate) fn time_for_processes(&self, switchover: &Switchover) -> Duration {
-        Duration::from_millis(
-            self.starting_processes(switchover).map_or(0, |it| it.start_within_ms),
-        )
+        let report = self.processes(&switchover.group).find(|it| it.plane == switchover.to);
+        Duration::from_millis(report.map_or(0, |it| it.start_within_ms))
     }
 }
 
@@ -89,11 +95,18 @@ pub(crate) fn note_processes(
     let is_known = ledger.has(Ruleset::V14);
     for (group, mut report) in reports.into_iter().filter(|_| is_known) {
         report.error.iter_mut().for_each(|it| it.truncate(it.floor_char_boundary(DATABASE_TEXT)));
-        report.holds_users &= ledger.has(Ruleset::V15);
-        match change_lease(&mut ledger.leases, entry, &group, |lease| {
-            lease.note_processes(holder, report)
+        let has_units = ledger.has(Ruleset::V15);
+        report.holds_users &= has_units;
+        report.units = if has_units { report.units } else { UnitFacts::default() };
+        report.units.bound();
+        match change_lease(&mut ledger.leases, entry, &group, |lease| match report.state {
+            ProcessState::FenceFailed if has_units => {
+                lease.note_failed_fence(&holder.name, &report)
+            }
+            _ => lease.note_processes(holder, report),
         }) {
             Ok(()) => {
+                note_health(ledger, &group);
                 release_if_started(ledger, entry, &group);
                 note_pause(ledger, entry, &group);
             }

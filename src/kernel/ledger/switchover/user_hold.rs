@@ -42,7 +42,10 @@ impl Ledger {
             let longest = if is_long { limits::USERS_HELD_FOR_RESTART } else { limits::USERS_HELD };
             let stages = HoldStage::ALL.into_iter().filter(|it| *it <= stage);
             for group in stages.flat_map(|it| self.held_at(&switchover.group, it)) {
-                let new = UserHold { id: index, after_ms: 0, for_ms: whole_ms(longest) };
+                let closes_streams =
+                    self.processes_stopped_by(&switchover.group).any(|(it, _)| it == group);
+                let new =
+                    UserHold { id: index, after_ms: 0, for_ms: whole_ms(longest), closes_streams };
                 let known = holds.entry(group).or_insert(new);
                 known.id = known.id.min(index);
             }
@@ -59,6 +62,7 @@ impl Ledger {
             id: withdrawn.index,
             after_ms: whole_ms(limits::WITHDRAWN_BEFORE_STOP),
             for_ms: whole_ms(limits::USERS_HELD_FOR_STOP),
+            closes_streams: false,
         })
     }
 }

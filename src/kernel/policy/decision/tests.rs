@@ -48,6 +48,7 @@ fn outage(policy: &Policy) -> Facts<'_> {
         target_unstable: false,
         target_lacks_data: None,
         awaits_local_failover: false,
+        failure_on_both: None,
         follows: None,
         in_flight: false,
         member_sites: 3,

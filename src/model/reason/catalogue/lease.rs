@@ -6,11 +6,15 @@ catalogue! {
     active_plane_without_agent(group, plane) =
         "no agent of {group} is registered on {plane}, which has its users and its lease, so the service is \
          probably down. Start the agent; if it is running, its log says why it cannot register";
+    agent_cannot_stop(name, host, why) = "agent {name} on {host} could not stop it[: {why}]";
     agent_check_failing(name, host, group) =
         "the check of agent {name} on {host} fails, but {group} keeps running: see what is wrong with {group} there";
     agent_silent(name, host, group, plane) =
         "agent {name} on {host} has stopped reporting. {group} may still be running there, and a switch away from {plane} \
          will not stop it. Restart the agent; if it is running, its log says why its reports are rejected";
+    agent_silent_under_guard(name, host, group) =
+        "agent {name} on {host} has stopped reporting, so {group} stops there when its lease ends. Restart the agent; if \
+         it is running, its log says why the controllers do not hear it";
     agent_stop_unconfirmed(name, host, group, more) =
         "agent {name} on {host} never confirmed that it had stopped {group}[ and {more} more], and another plane is \
          active now: make sure that nothing of it runs there, or start that agent, which stops it; if the host is gone \

@@ -15,6 +15,8 @@ catalogue! {
          `biplane switch {group} --certify-fenced PLANE`";
     advice_repair_target(to, from, group) =
         "repair {to}, and the switchover continues; or return to {from}: `biplane switch {group} --to {from} --forced`";
+    advice_remove_agent(group, host, name) =
+        "end all processes of {group} on {host}, or switch that host off, and then run `biplane agent remove {name}`";
     agents_not_stopped() =
         "its agents have not confirmed that they stopped, and no timeout ends this wait (on_loss = \"keep\")";
     before_hook_failed(text) = "hook `before` failed: {text}";

@@ -21,6 +21,15 @@ impl Database {
         self.cluster().is_some_and(|database| database.leaves_alone(&self.plane))
     }
 
+    /// Returns whether a primary runs a replaced program, and a planned move could restart it as the standby.
+    pub(in crate::agent) fn needs_move_for_update(&self) -> bool {
+        let is_active =
+            self.entry.borrow().as_ref().is_some_and(|it| it.plane.as_ref() == Some(&self.plane));
+        is_active
+            && self.cluster().is_some_and(|it| it.order.is_none())
+            && self.engine.as_ref().is_some_and(|it| it.runs_replaced_program())
+    }
+
     /// Makes the server a standby, after an ordered restart or rebuild. An order that fails does not
     /// keep the standby down, and is tried again with the next `follow`.
     pub(super) async fn obey_and_follow(
@@ -87,6 +96,13 @@ impl Database {
             .ok()
             .filter(|_| !self.is_left_alone() && self.steps.try_write().is_ok())
         {
+            // `follow` starts it again. A fence changes the entry, which ends this wait.
+            Some(_)
+                if entry.plane.as_ref() != Some(&self.plane) && engine.runs_replaced_program() =>
+            {
+                tracing::info!(group = %self.group, "the standby is restarted, because an update has replaced its program");
+                engine.stop_standby().await.and(bounded)
+            }
             Some(topology) => engine.tend(&topology).await.and(bounded),
             None => bounded,
         }

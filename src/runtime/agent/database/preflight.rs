@@ -43,14 +43,24 @@ pub async fn preflight(
     let table: RouteTable =
         access::client(settings, LEASE_REPEATED)?.get_json("/v1/routes").await?;
     let hooks = Arc::new(HookRunner::unrecorded(Arc::new(settings.clone())));
+    let groups = crate::agent::group::open(settings, &hooks, |_| true);
     let mut all = Vec::new();
     for (group, own) in &settings.databases {
         // A directory that this user created in `data_dir` might be closed to the agent.
         let is_new = !DatabaseFiles::new(&settings.data_dir, group).engine_dir().is_dir();
         let scratch = (is_new && own.engine.is_some()).then(Scratch::create).transpose()?;
         let directory = scratch.as_ref().map(|it| it.0.clone());
-        let Some(database) = Database::open(settings, group, &hooks, directory) else { continue };
-        all.push((own.name.clone(), check(settings, &database, table.leases.get(group)).await));
+        let Some(parts) = groups.get(group) else { continue };
+        let Some(database) =
+            Database::open(settings, group, &hooks, Arc::clone(&parts.lease), directory)
+        else {
+            continue;
+        };
+        let mut findings = check(settings, &database, table.leases.get(group)).await;
+        if let Some(units) = parts.units() {
+            findings.extend(units.preflight().await.err().map(|why| problem(&why)));
+        }
+        all.push((own.name.clone(), findings));
     }
     // The cluster file may have a database in a group for which `agent.toml` has plain hooks.
     for group in settings.groups.keys().filter(|group| !settings.databases.contains_key(*group)) {

@@ -14,7 +14,6 @@ use super::Database;
 use crate::agent::hooks::HookOrder;
 use crate::agent::locked;
 use crate::clock::Clock;
-use crate::limits::GUARD_POLL;
 
 const CANCELLED: &str = "it was cancelled, or did not end by its deadline";
 
@@ -61,6 +60,9 @@ impl Database {
             _ => self.execute(order, extent, &kill).await,
         };
         let succeeded = result.is_ok();
+        if hook == HookKind::Fence {
+            *locked(&self.fence_error) = result.clone().err();
+        }
         if succeeded && matches!(hook, HookKind::Activate | HookKind::Follow) {
             self.note_interruption(false);
         }
@@ -98,14 +100,14 @@ impl Database {
         });
     }
 
-    pub(super) fn is_adopted(&self) -> bool {
+    pub(in crate::agent) fn is_adopted(&self) -> bool {
         self.cluster().is_some_and(|database| database.adopted) || self.files.is_adopted()
     }
 
     /// Takes over a primary as it is. Any other server is left alone, because the lease may be on
     /// the wrong plane.
     async fn adopt_primary(&self) -> Result<(), String> {
-        self.check_lease_stored()?;
+        self.lease.check_stored()?;
         let state = self.state().await;
         if state.role != DatabaseRole::Primary {
             let note = state.note.map(|note| format!(" ({note})")).unwrap_or_default();
@@ -123,11 +125,11 @@ impl Database {
     async fn start(&self, order: HookOrder, kill: &CancellationToken) -> Result<(), String> {
         let prepared = async {
             if order.hook == HookKind::Activate {
-                self.check_lease_stored()?;
+                self.lease.check_stored()?;
             }
             // The guard fences only a database that it knows to be adopted.
             self.store_adoption().await?;
-            self.wait_for_guard().await
+            self.lease.await_fence().await
         };
         kill.run_until_cancelled(prepared).await.ok_or(CANCELLED)??;
         if Clock.now() >= order.by {
@@ -144,23 +146,6 @@ impl Database {
             if let Some(Err(error)) = self.engine.as_ref().map(|it| it.hand_over()) {
                 tracing::warn!(group = %self.group, "the package may refuse to restart the server: {error}");
             }
-        }
-        Ok(())
-    }
-
-    fn check_lease_stored(&self) -> Result<(), String> {
-        let stored = self.lease_stored.load(Ordering::SeqCst);
-        let why =
-            "the lease cannot be stored for the guard: check the disk of the agent's data_dir";
-        stored.then_some(()).ok_or_else(|| why.to_owned())
-    }
-
-    /// Waits for the end of a fence that the guard has begun. The guard reads the lease again under
-    /// this lock, so it begins no other fence for a lease that has since been replaced.
-    async fn wait_for_guard(&self) -> Result<(), String> {
-        let failed = |error| format!("cannot lock fence.lock in the agent's data_dir: {error}");
-        while self.files.lock_fence().map_err(failed)?.is_none() {
-            tokio::time::sleep(GUARD_POLL).await;
         }
         Ok(())
     }

@@ -1,14 +1,11 @@
 //! Stores what the guard and the agent's next process need to know about a database.
 
-use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::sync::atomic::Ordering;
 
-use biplane_kernel::lease::{Agent, DatabaseSetup, LeaseEntry, LeaseRecord};
-use biplane_model::GroupName;
+use biplane_kernel::lease::{DatabaseSetup, LeaseEntry};
 
-use super::{Database, Databases};
-use crate::clock::Clock;
+use super::Database;
 use crate::limits::AGENT_ANSWER;
 use crate::reload::off_thread;
 
@@ -20,11 +17,11 @@ impl Database {
         if !knows_epochs {
             self.entry.send_replace(None);
             self.stores.iter().for_each(|it| it.pass_entry_on());
-            if !self.has_lease() {
+            if !self.lease.lasts() {
                 self.forget_adoption();
             }
         }
-        DatabaseSetup { key, entry: self.entry.borrow().clone(), record: self.stored_record() }
+        DatabaseSetup { key, entry: self.entry.borrow().clone(), record: self.lease.record() }
     }
 
     /// Like `follow_entry`, and forgets the adoption if the database was removed from the cluster
@@ -45,15 +42,6 @@ impl Database {
         if let Err(error) = self.files.forget_adoption() {
             tracing::warn!(group = %self.group, "cannot remove the file `adopted` in data_dir: {error}");
         }
-    }
-
-    /// Returns whether the stored lease still lets the primary run.
-    pub(in crate::agent) fn has_lease(&self) -> bool {
-        self.stored_record().is_some_and(|record| Clock.now() < record.stop_at())
-    }
-
-    fn stored_record(&self) -> Option<LeaseRecord> {
-        self.files.lease().ok().flatten()?.record
     }
 
     pub(super) async fn store_adoption(&self) -> Result<(), String> {
@@ -91,63 +79,5 @@ impl Database {
         }
         let files = self.files.clone();
         off_thread(move || files.store_entry(&entry).map_err(|error| error.to_string())).await
-    }
-}
-
-/// Keeps the stored lease of each database equal to that of the state machine.
-#[derive(Debug, Default)]
-pub(in crate::agent) struct LeaseRecords {
-    written: BTreeMap<GroupName, LeaseRecord>,
-}
-
-impl LeaseRecords {
-    /// Stores the leases that have changed.
-    ///
-    /// A lease that the state machine no longer has is not removed here. It may be that of an
-    /// earlier process, which the guard must enforce until this agent has fenced.
-    pub(in crate::agent) fn store(
-        &mut self,
-        databases: &Databases,
-        records: Vec<(GroupName, LeaseRecord)>,
-    ) {
-        for (group, record) in records {
-            let Some(database) = databases.get(&group) else { continue };
-            if self.written.get(&group) == Some(&record) {
-                continue;
-            }
-            let stored = database.files.store_lease(&record);
-            let worked = database.lease_stored.swap(stored.is_ok(), Ordering::SeqCst);
-            match stored {
-                Ok(()) => drop(self.written.insert(group, record)),
-                Err(error) => {
-                    if worked {
-                        tracing::error!(%group, "cannot store the lease in data_dir: {error}; the guard stops the primary unless this is repaired");
-                    }
-                    self.written.remove(&group);
-                }
-            }
-        }
-    }
-
-    /// Returns the leases that `machine` has.
-    pub(in crate::agent) fn of(
-        machine: &Agent,
-        databases: &Databases,
-    ) -> Vec<(GroupName, LeaseRecord)> {
-        let record = |group: &GroupName| Some((group.clone(), machine.lease_record(group)?));
-        databases.keys().filter_map(record).collect()
-    }
-
-    /// Removes a database's lease, after this agent has stopped its writes.
-    pub(in crate::agent) fn remove(&mut self, database: &Database) {
-        self.written.remove(&database.group);
-        if let Err(error) = database.files.remove_lease() {
-            tracing::warn!(group = %database.group, "cannot remove the stored lease, so the guard fences once more: {error}");
-        }
-    }
-
-    /// Returns whether the next process would find every current lease.
-    pub(in crate::agent) fn are_current(databases: &Databases) -> bool {
-        databases.values().all(|database| database.lease_stored.load(Ordering::SeqCst))
     }
 }

@@ -405,6 +405,10 @@ impl Engine for Stores {
         self.first().has_process()
     }
 
+    fn runs_replaced_program(&self) -> bool {
+        self.first().runs_replaced_program()
+    }
+
     fn directories(&self) -> Vec<PathBuf> {
         self.members.iter().flat_map(|it| it.engine.directories()).collect()
     }

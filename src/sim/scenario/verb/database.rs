@@ -8,7 +8,7 @@ use crate::scenario::words::{both, micros, plane, time};
 
 pub(super) const VERB: Verb = Verb {
     usage: "database on P crashes|hangs|starts-slowly|cannot-replicate|lags|loses-peer|hears-peer-badly|\
-            loses-controllers|changes-agent for TIME",
+            loses-controllers|changes-agent|has-broken-application|has-failed-worker|has-unkillable-application for TIME",
     read,
     write,
 };

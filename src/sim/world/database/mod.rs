@@ -4,6 +4,7 @@
 //! This module has the part of the agent's runtime that only a database needs: the stored lease
 //! record, the guard that enforces it, and the health check.
 
+mod application;
 mod peers;
 mod steps;
 mod troubles;
@@ -11,10 +12,11 @@ mod troubles;
 use std::collections::BTreeMap;
 
 use biplane_kernel::lease::{
-    AgentInput, DatabaseSetup, LeaseEntry, LeaseRecord, PeerReply, PeerRequest,
+    Agent, AgentInput, DatabaseSetup, LeaseEntry, LeaseRecord, PeerReply, PeerRequest,
 };
 use biplane_model::{DatabaseRole, Epoch, GroupName};
 
+use self::application::Application;
 use super::agents::Holders;
 use super::env::Env;
 use super::event::{Event, HolderEvent};
@@ -83,6 +85,7 @@ struct Links {
 pub(super) struct DatabaseWorld {
     pub(super) group: GroupName,
     pub(super) database: Database,
+    application: Option<Application>,
     sites: [Site; 2],
     links: Links,
     /// The test rows of drills, by drill and epoch.
@@ -103,6 +106,12 @@ impl DatabaseWorld {
         Some(Self {
             group: group.clone(),
             database: Database::default(),
+            application: env
+                .params
+                .shape
+                .database
+                .and_then(|it| it.application)
+                .map(Application::new),
             sites: Default::default(),
             links: Links::default(),
             rows: BTreeMap::new(),
@@ -117,6 +126,7 @@ impl DatabaseWorld {
         let server = &self.database.servers[plane];
         let due = server.ready_at.is_some_and(|at| at.max(server.hung_until) <= env.now);
         let Some(epoch) = server.epoch.filter(|_| due) else { return };
+        self.application.iter_mut().for_each(|it| it.promote_files(env, plane, epoch));
         let lost = self.database.promote(plane);
         if lost.is_some() {
             env.see(Class::DatabaseWriteLost);
@@ -125,8 +135,8 @@ impl DatabaseWorld {
         observe(env, &Observation::Promoted { plane, epoch, lost });
     }
 
-    /// Stops a server's writes, for its agent or its guard.
-    fn fence(&mut self, env: &mut Env, plane: usize) {
+    /// Stops a server's writes and its application, for its agent or its guard. Returns whether that has succeeded.
+    fn fence(&mut self, env: &mut Env, plane: usize, is_linked: bool) -> bool {
         let server = &mut self.database.servers[plane];
         if let (DatabaseRole::Primary, Some(epoch)) = (server.role, server.epoch)
             && self.disturbed_until + troubles::AFTERMATH < env.now
@@ -134,7 +144,14 @@ impl DatabaseWorld {
             observe(env, &Observation::StoppedUnprovoked { epoch });
         }
         server.fence();
+        if let Some(application) = &mut self.application {
+            if !application.kill(plane, env.now) {
+                return false;
+            }
+            application.close_files(plane, is_linked, env.now);
+        }
         self.sites[plane].record = None;
+        true
     }
 }
 
@@ -165,6 +182,20 @@ impl Holders {
             (it.group.clone(), DatabaseSetup { key, entry: entry.clone(), record: record.clone() })
         });
         setup.into_iter().collect()
+    }
+
+    /// Gives a new process of an agent the application's units, if there are any.
+    pub(super) fn add_application(&mut self, which: usize, agent: &mut Agent) {
+        if let Some(it) = self.database_at(which).filter(|it| it.application.is_some()) {
+            Application::add_to(agent, &it.group);
+        }
+    }
+
+    pub(super) fn note_units(&mut self, which: usize, agent: &mut Agent, now: Micros) {
+        let Some(it) = self.database_at(which) else { return };
+        it.application
+            .iter()
+            .for_each(|application| agent.note_units(&it.group, &application.facts(which, now)));
     }
 
     /// Stores the database's entry, if `input` is a lease table.
@@ -231,6 +262,11 @@ impl Holders {
                 self.database.iter_mut().for_each(|it| it.promote_if_due(env, plane));
             }
         }
+        let (is_linked, is_awake) =
+            (self.servers_linked(env.now), [0, 1].map(|it| !self.hosts[it].sleeps(env.now)));
+        if let Some(application) = self.database.as_mut().and_then(|it| it.application.as_mut()) {
+            application.tick(env, is_linked, is_awake);
+        }
         for plane in 0..2 {
             self.replicate(env, plane, env.now - MS);
             self.serve_clients(env, plane);
@@ -253,7 +289,7 @@ impl Holders {
             now >= record.stop_at().as_micros().saturating_add(GUARD_DELAY)
         };
         if due {
-            it.fence(env, plane);
+            it.fence(env, plane, false);
         }
     }
 
@@ -278,7 +314,8 @@ impl Holders {
         if std::mem::replace(&mut it.sites[plane].marked, role) != role {
             env.watch.mark(env.now, Mark::Database(DatabaseFact::Role(plane, role)));
         }
-        if !answers || role != DatabaseRole::Primary {
+        let serves = it.application.as_ref().is_none_or(|it| it.serves(plane, env.now));
+        if !answers || role != DatabaseRole::Primary || !serves {
             return;
         }
         it.database.write(plane, env.now);

@@ -1,7 +1,7 @@
 //! Carries out the steps that an agent orders for its database server.
 
 use biplane_kernel::lease::{AgentInput, HookKind};
-use biplane_model::{DatabaseRole, Epoch, Moment};
+use biplane_model::{DatabaseRole, Epoch, LocalFacts, Moment};
 
 use super::{DatabaseEvent, observe, schedule};
 use crate::counts::Class;
@@ -35,6 +35,11 @@ impl Holders {
         by: Moment,
     ) -> Micros {
         let (host, Some(it)) = (&self.hosts[plane], &mut self.database) else { return MS };
+        if let (Some(application), HookKind::Start | HookKind::Stop | HookKind::Check) =
+            (&mut it.application, hook)
+        {
+            return application.begin(plane, hook, env.now);
+        }
         let server = &it.database.servers[plane];
         let until = |end: Micros| end.saturating_sub(env.now);
         let stops = matches!(hook, HookKind::Fence | HookKind::Deactivate);
@@ -69,9 +74,10 @@ impl Holders {
         let (answers, linked) = (self.server_answers(plane, env.now), self.servers_linked(env.now));
         let Some(it) = &mut self.database else { return false };
         match hook {
-            HookKind::Fence | HookKind::Deactivate => {
-                it.fence(env, plane);
-                true
+            HookKind::Fence | HookKind::Deactivate => it.fence(env, plane, linked),
+            HookKind::Stop => it.application.as_mut().is_some_and(|it| it.kill(plane, env.now)),
+            HookKind::Start | HookKind::Check => {
+                it.application.as_ref().is_some_and(|it| it.serves(plane, env.now))
             }
             HookKind::Activate => {
                 it.promote_if_due(env, plane);
@@ -94,14 +100,10 @@ impl Holders {
                     env.watch.mark(env.now, Mark::Database(DatabaseFact::ForkDiscarded));
                     observe(env, &Observation::Discarded { fork });
                 }
-                followed != Followed::Failed
+                it.application.as_mut().is_none_or(|it| it.follow(plane, linked, env.now))
+                    && followed != Followed::Failed
             }
-            HookKind::Follow
-            | HookKind::Check
-            | HookKind::State
-            | HookKind::Mark
-            | HookKind::Start
-            | HookKind::Stop => false,
+            HookKind::Follow | HookKind::State | HookKind::Mark => false,
         }
     }
 
@@ -123,8 +125,13 @@ impl Holders {
     ) {
         let Some(it) = &mut self.database else { return };
         let group = it.group.clone();
-        let state = it.database.servers[plane].state(env.now);
+        let mut state = it.database.servers[plane].state(env.now);
         let entry = it.sites[plane].entry.as_ref().and_then(|entry| entry.database.as_ref());
+        let stores = it
+            .application
+            .as_ref()
+            .zip(entry)
+            .map(|(it, entry)| it.join(plane, (&entry.name, &mut state), env.now));
         let drill = entry.and_then(|entry| entry.drill.clone());
         let epoch =
             it.database.servers[plane].epoch.filter(|_| state.role == DatabaseRole::Primary);
@@ -137,6 +144,12 @@ impl Holders {
             let marked = AgentInput::Marked { group: group.clone(), marks };
             self.deliver_to_agent(env, gateways, plane, life, marked);
         }
-        self.deliver_to_agent(env, gateways, plane, life, AgentInput::StateRead { group, state });
+        let read = match stores {
+            Some(stores) => {
+                AgentInput::ServerRead { group, state, local: LocalFacts::default(), stores }
+            }
+            None => AgentInput::StateRead { group, state },
+        };
+        self.deliver_to_agent(env, gateways, plane, life, read);
     }
 }

@@ -25,7 +25,11 @@ impl DatabaseWorld {
         now: Micros,
     ) -> impl Iterator<Item = DatabaseTrouble> {
         let (server, links) = (&self.database.servers[plane], &self.links);
+        let units = self.application.as_ref().map(|it| it.units[plane].clone()).unwrap_or_default();
         marked([
+            (DatabaseTrouble::ApplicationFails, units.broken_until > now),
+            (DatabaseTrouble::WorkerFails, units.worker_failed_until > now),
+            (DatabaseTrouble::ApplicationStays, units.unkillable_until > now),
             (DatabaseTrouble::Crash, server.broken_until > now),
             (DatabaseTrouble::Hang, server.hung_until > now),
             (DatabaseTrouble::SlowStart, server.slow_until > now),
@@ -49,7 +53,11 @@ impl Holders {
         let Some(it) = &mut self.database else { return };
         let until = env.now + span;
         let server = &mut it.database.servers[plane];
+        let units = it.application.as_mut().map(|it| &mut it.units[plane]).into_iter();
         match trouble {
+            DatabaseTrouble::ApplicationFails => units.for_each(|it| it.broken_until = until),
+            DatabaseTrouble::WorkerFails => units.for_each(|it| it.worker_failed_until = until),
+            DatabaseTrouble::ApplicationStays => units.for_each(|it| it.unkillable_until = until),
             DatabaseTrouble::Crash => {
                 server.halt();
                 server.broken_until = until;
@@ -118,6 +126,7 @@ impl Holders {
         let Some(it) = self.database_at(which) else { return };
         if matches!(trouble, AgentTrouble::Down | AgentTrouble::Wiped) {
             it.database.servers[which].halt();
+            it.application.iter_mut().for_each(|it| it.lose_power(which));
             it.sites[which].record = None;
         }
         if trouble == AgentTrouble::Wiped {
@@ -129,6 +138,9 @@ impl Holders {
     pub(in crate::world) fn mend_database(&mut self) {
         let Some(it) = &mut self.database else { return };
         it.links = Links::default();
+        for units in it.application.iter_mut().flat_map(|it| &mut it.units) {
+            (units.broken_until, units.worker_failed_until, units.unkillable_until) = (0, 0, 0);
+        }
         for server in &mut it.database.servers {
             (server.hung_until, server.broken_until, server.slow_until) = (0, 0, 0);
         }

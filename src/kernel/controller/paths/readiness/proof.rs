@@ -5,6 +5,7 @@ use biplane_model::{PlaneName, Reason, ReasonKind, Verdict, WallTime, reasons};
 use super::super::finding::{Finding, ReadinessResult, ReadinessTopic};
 use super::super::survey::Survey;
 use super::{Inspector, Subject};
+use crate::controller::view::agent_problems::unproven_health;
 use crate::drill::limits::{CROSSING_KEPT, PEAK_DAYS};
 use crate::drill::{CarriedLoad, PageResult, SiteDrill, SiteDrillKind};
 use crate::ledger::{Ledger, OpenFinding, Passed};
@@ -53,6 +54,17 @@ impl Inspector<'_> {
                 text,
                 "repair the cause, and run `biplane drill start GROUP`",
             ));
+        }
+        if let Some(text) = unproven_health(ledger, group.name) {
+            // It has an alarm of its own.
+            findings.push(
+                Finding::no(
+                    ReadinessTopic::Standby,
+                    text,
+                    "name a page that answers with status 200",
+                )
+                .quiet_if(true),
+            );
         }
         let unfinished = proofs.into_iter().flat_map(|it| &it.unfinished);
         let involves = |drill: &&_| SiteDrill::involves(drill, group.name);
