@@ -12,6 +12,7 @@ pub mod accept;
 pub mod acme;
 pub mod headers;
 pub mod identity;
+pub mod listening;
 pub mod names;
 pub mod outbound;
 pub mod program;

@@ -57,6 +57,7 @@ use tokio::sync::{mpsc, watch};
 use tokio_util::sync::CancellationToken;
 use tokio_util::task::TaskTracker;
 use unheld::UnholdableGroups;
+pub(crate) use units::list_of_units;
 use watchdog::AgentWatchdog;
 
 use crate::clock::Clock;

@@ -389,6 +389,8 @@ fn exclusive(lease: Duration, keep: bool) -> Exclusive {
     Exclusive { terms, enforcement: Enforcement::Cooperative, start: ms(5_000), timeout: ms(200) }
 }
 
+/// The time that an application's units have for their start.
+pub(crate) const APPLICATION_START: Duration = Duration::from_secs(45);
 /// The name of an application's second store.
 pub(crate) const FILES: &str = "uploads";
 

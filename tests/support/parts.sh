@@ -246,6 +246,7 @@ processes other $LONG timed '.'
 part production $ALL alone 'build tools' tests/campaign production quick --binary "$biplane"
 part partial $ALL alone 'build tools' tests/campaign production partial quarter-500/small --binary "$biplane"
 part gitea $ALL alone 'build tools' tests/campaign production gitea quick --moves 2 --binary "$biplane"
+part overlap $ALL alone 'build tools' tests/campaign production overlap planned guard-killed guard-hung program-gone power-loss --binary "$biplane"
 part chaos $ALL timed 'build-campaigns tools' tests/campaign chaos 2 40
 part fence $ALL timed 'build-campaigns tools' tests/campaign fence 4
 part files $ALL timed 'build tools' tests/campaign files scenarios --binary "$biplane"
@@ -296,6 +297,7 @@ part users $CAMPAIGNS alone 'build tools' tests/campaign users errors slow calm 
 part programs $CAMPAIGNS alone 'build tools' tests/campaign users programs --binary "$biplane"
 part slowdowns $CAMPAIGNS alone 'build tools' tests/campaign slowdowns 2 20 --binary "$biplane"
 part mediawiki $CAMPAIGNS alone 'build tools' tests/campaign production mediawiki --moves 4 --binary "$biplane"
+part long-overlap $CAMPAIGNS alone 'build tools' tests/campaign production overlap 18 --binary "$biplane"
 part gitea-hooks $CAMPAIGNS alone 'build tools' tests/campaign production gitea hooks --binary "$biplane"
 part standby $CAMPAIGNS alone 'build tools' tests/campaign production standby --binary "$biplane"
 part on-call $CAMPAIGNS alone 'build tools' tests/campaign production on-call --binary "$biplane"

@@ -41,6 +41,8 @@ pub struct FilesSettings {
     pub file: PathBuf,
     /// The group's systemd units.
     pub units: Vec<String>,
+    /// The file in which the agent lists them, with those that they pull in.
+    pub members: PathBuf,
     /// The directories of the group's other stores.
     pub other_stores: Vec<PathBuf>,
 }

@@ -31,6 +31,8 @@ const ON_DISKS: [&str; 7] = ["btrfs", "ext2", "ext3", "ext4", "f2fs", "xfs", "zf
 /// Directories with these names, and files with these endings, hold nothing that a move must take along.
 const PASSING_DIRECTORIES: [&str; 4] = ["log", "logs", "tmp", "temp"];
 const PASSING_ENDINGS: [&str; 4] = ["log", "lock", "pid", "tmp"];
+/// Podman runs in the units that call it, and keeps its own records there.
+const PODMAN: &str = "/var/lib/containers";
 
 /// What keeps a directory in use.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -123,6 +125,9 @@ fn check_not_mounted_elsewhere(directories: &[PathBuf]) -> io::Result<()> {
 }
 
 fn is_passing(file: &Path) -> bool {
+    if let Ok(inside) = file.strip_prefix(PODMAN) {
+        return !inside.starts_with("storage/volumes");
+    }
     let is_passing =
         |name: &str| PASSING_DIRECTORIES.contains(&name) || name.to_lowercase().contains("cache");
     let directories = file.parent().into_iter().flatten();
@@ -159,7 +164,8 @@ fn watch_disks(volume: &Volume) -> io::Result<Fanotify> {
 impl Files {
     /// Like `check_unused`, while the application runs, so that it is not stopped in vain. Only units tell which processes are its.
     pub(super) fn check_only_application_uses(&self, directories: &[PathBuf]) -> io::Result<()> {
-        let is_other = |it: &PathBuf| !self.settings.units.is_empty() && !self.is_of_group(it);
+        let is_of_group = self.membership();
+        let is_other = |it: &PathBuf| !self.settings.units.is_empty() && !is_of_group(it);
         check_processes(processes().filter(is_other), directories, Holding::Anything)
     }
 
@@ -184,9 +190,9 @@ impl Files {
         loop {
             let volume = Arc::clone(volume);
             let looked = self.blocking(move |files| {
-                let open = processes()
-                    .filter(|it| files.is_of_group(it))
-                    .flat_map(|it| open_for_writing(&it));
+                let is_of_group = files.membership();
+                let open =
+                    processes().filter(|it| is_of_group(it)).flat_map(|it| open_for_writing(&it));
                 BTreeSet::from_iter(open).into_iter().for_each(|it| files.note_write(&volume, it));
                 Ok(())
             });
@@ -223,7 +229,7 @@ impl Files {
     }
 
     fn read_events(&self, watcher: &Fanotify, volume: &Volume) -> io::Result<()> {
-        let mut sampled = 0;
+        let (mut sampled, is_of_group) = (0, self.membership());
         // Another error concerns the file of one event.
         while let Ok(events) = watcher.read_events() {
             for event in events
@@ -234,7 +240,7 @@ impl Files {
                 sampled += 1;
                 if let Some(file) = event
                     .fd()
-                    .filter(|_| self.is_of_group(&Path::new("/proc").join(event.pid().to_string())))
+                    .filter(|_| is_of_group(&Path::new("/proc").join(event.pid().to_string())))
                 {
                     self.note_write(
                         volume,
@@ -247,16 +253,20 @@ impl Files {
         Ok(())
     }
 
-    /// A timer, socket or path starts the service of its name.
-    fn is_of_group(&self, process: &Path) -> bool {
-        let groups = fs::read_to_string(process.join("cgroup")).unwrap_or_default();
-        let mut services = groups.split(['/', '\n']).filter_map(|it| it.strip_suffix(".service"));
-        services.any(|service| {
-            self.settings
-                .units
-                .iter()
-                .any(|it| it.rsplit_once('.').is_some_and(|(name, _)| name == service))
-        })
+    /// Returns a test of whether a process is in one of the group's units. A timer, socket or path starts the service
+    /// of its name.
+    fn membership(&self) -> impl Fn(&Path) -> bool {
+        let members = fs::read_to_string(&self.settings.members).unwrap_or_default();
+        let units = self.settings.units.iter().map(String::as_str).chain(members.lines());
+        let names =
+            BTreeSet::from_iter(units.filter_map(|it| Some(it.rsplit_once('.')?.0.to_owned())));
+        move |process| {
+            let groups = fs::read_to_string(process.join("cgroup")).unwrap_or_default();
+            groups
+                .split(['/', '\n'])
+                .filter_map(|it| it.strip_suffix(".service"))
+                .any(|it| names.contains(it))
+        }
     }
 
     fn note_write(&self, volume: &Volume, file: PathBuf) {

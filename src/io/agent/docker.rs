@@ -2,6 +2,7 @@
 
 use std::collections::BTreeMap;
 use std::path::Path;
+use std::time::SystemTime;
 
 use bytes::Bytes;
 use http_body_util::{BodyExt as _, Full, Limited};
@@ -45,8 +46,22 @@ struct Details {
 struct Ending {
     #[serde(rename = "ExitCode")]
     code: i32,
-    #[serde(rename = "OOMKilled")]
-    lacked_memory: bool,
+}
+
+#[derive(Debug, Deserialize)]
+struct Event {
+    #[serde(rename = "Action")]
+    action: String,
+    #[serde(rename = "Actor")]
+    actor: Actor,
+}
+
+#[derive(Debug, Deserialize)]
+struct Actor {
+    #[serde(rename = "ID")]
+    id: String,
+    #[serde(rename = "Attributes", deserialize_with = "null_as_empty")]
+    attributes: BTreeMap<String, String>,
 }
 
 #[derive(Debug, Deserialize)]
@@ -140,9 +155,25 @@ impl Container {
         self.post("update", r#"{"RestartPolicy":{"Name":"no"}}"#).await
     }
 
-    /// Returns its exit code, unless that is the one which `docker stop` leaves.
-    pub async fn own_exit_code(&self) -> Result<Option<i32>, String> {
-        let Ending { code, lacked_memory } = self.details().await?.state;
-        Ok((lacked_memory || ![128 + 9, 128 + 15].contains(&code)).then_some(code))
+    pub async fn exit_code(&self) -> Result<i32, String> {
+        Ok(self.details().await?.state.code)
+    }
+
+    /// Returns whether somebody has asked for its end. The engine has its last few hundred events, since its own start.
+    pub async fn was_stopped(&self) -> Result<bool, String> {
+        let now = SystemTime::UNIX_EPOCH.elapsed().unwrap_or_default();
+        let path = format!("/events?since=1&until={}.{:09}", now.as_secs(), now.subsec_nanos());
+        let events = ask(Method::GET, &path, "").await?;
+        let events = serde_json::Deserializer::from_slice(&events).into_iter::<Event>();
+        let own = events.map_while(Result::ok).filter(|it| it.actor.id == self.id);
+        Ok(own.fold(false, |was_stopped, Event { action, actor }| match action.as_str() {
+            "start" => false,
+            "stop" => true,
+            "kill" => {
+                was_stopped
+                    || actor.attributes.get("signal").is_some_and(|it| it == "9" || it == "15")
+            }
+            _ => was_stopped,
+        }))
     }
 }

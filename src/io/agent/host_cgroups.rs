@@ -73,14 +73,34 @@ pub fn scopes_of_descendants(ancestors: &[u32]) -> BTreeSet<PathBuf> {
     let mut scopes = BTreeSet::new();
     while let Some(pid) = left.pop() {
         for child in children.remove(&pid).into_iter().flatten().filter(|it| !known.contains(it)) {
-            scopes.extend(scope_of(child));
+            scopes.extend(scope_begun_by(child));
             left.push(child);
         }
     }
     scopes
 }
 
-/// Any other cgroup may have processes that are not the descendant's.
+/// Returns the processes that watch Podman's containers with these names. Each is the parent of its container.
+pub fn podman_monitors(names: &[String]) -> Vec<u32> {
+    if names.is_empty() {
+        return Vec::new();
+    }
+    let is_monitor = |pid: &u32| {
+        let words = process::command_line(*pid);
+        words.first().is_some_and(|it| Path::new(it).ends_with("conmon"))
+            && words.array_windows().any(|[option, name]| option == "-n" && names.contains(name))
+    };
+    process::all().map(|(pid, _)| pid).filter(is_monitor).collect()
+}
+
+/// Returns the scope in which this process is the oldest. One that it has only entered, as by `podman exec`, is
+/// somebody else's.
+pub fn scope_begun_by(pid: u32) -> Option<PathBuf> {
+    let (scope, began) = (scope_of(pid)?, process::began_at(pid)?);
+    let others = processes_in(&scope).ok()?.into_iter().filter_map(process::began_at);
+    (others.min()? >= began).then_some(scope)
+}
+
 fn scope_of(pid: u32) -> Option<PathBuf> {
     let lines = fs::read_to_string(format!("/proc/{pid}/cgroup")).ok()?;
     let path = |mark: &str| lines.lines().find_map(|it| Some(it.split_once(mark)?.1));

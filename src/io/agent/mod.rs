@@ -30,7 +30,8 @@ pub use database_files::DatabaseFiles;
 pub use docker::Container;
 pub use hook::{HookEnd, HookRun, WaitingHook};
 pub use host_cgroups::{
-    cgroups_by_name, freeze_cgroup, processes_in, scopes_of_descendants, signal_cgroup,
+    cgroups_by_name, freeze_cgroup, podman_monitors, processes_in, scope_begun_by,
+    scopes_of_descendants, signal_cgroup,
 };
 pub use kept::{AgentStoreError, FenceStore};
 pub use lease_files::{LeaseFiles, StoredLease};

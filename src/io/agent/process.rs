@@ -54,6 +54,19 @@ pub fn command_line(pid: u32) -> Vec<String> {
     String::from_utf8_lossy(&bytes).split_terminator('\0').map(str::to_owned).collect()
 }
 
+/// Returns a test of whether a process has one of the sockets that now listen on this TCP port.
+pub fn listeners(port: u16) -> impl Fn(u32) -> bool {
+    let sockets = biplane_net::listening::sockets().filter(|it| it.port == port);
+    let sockets = Vec::from_iter(
+        sockets.map(|it| std::path::PathBuf::from(format!("socket:[{}]", it.inode))),
+    );
+    move |pid| {
+        let mut files =
+            std::fs::read_dir(format!("/proc/{pid}/fd")).into_iter().flatten().flatten();
+        files.any(|it| std::fs::read_link(it.path()).is_ok_and(|it| sockets.contains(&it)))
+    }
+}
+
 /// Returns the processes of a process group.
 pub fn in_group(leader: u32) -> Vec<u32> {
     all().filter(|(_, family)| family.group == leader).map(|(pid, _)| pid).collect()

@@ -37,6 +37,9 @@ pub struct UnitFacts {
     pub timers: BTreeMap<String, WallTime>,
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub health: Option<HealthPage>,
+    /// The unit that listens on the health page's port.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub listener: Option<String>,
 }
 
 impl UnitFacts {
@@ -50,6 +53,7 @@ impl UnitFacts {
         for units in [&mut self.failed, &mut self.hollow] {
             *units = std::mem::take(units).into_iter().filter(fits).take(UNITS).collect();
         }
+        self.listener.take_if(|it| !fits(it));
         let timers = std::mem::take(&mut self.timers).into_iter();
         self.timers = timers.filter(|(name, _)| fits(name)).take(UNITS).collect();
         if let Some(HealthPage::Proven(text) | HealthPage::Unproven(text)) = &mut self.health {
@@ -65,7 +69,7 @@ pub struct ApplicationEntry {
     /// The name under which users reach it.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub public_name: Option<Endpoint>,
-    /// What was known where it ran last. Empty while it runs.
+    /// What was known when the lease last changed hands.
     #[serde(default, skip_serializing_if = "UnitFacts::is_empty")]
     pub last: UnitFacts,
 }
@@ -73,6 +77,8 @@ pub struct ApplicationEntry {
 #[derive(Clone, Debug, Default, PartialEq, Eq, Hash, Serialize, Deserialize)]
 pub(crate) struct ApplicationMemory {
     pub(crate) units: UnitFacts,
+    /// `units` at the last activation. The lease table would otherwise change with each run of a timer.
+    pub(crate) last: UnitFacts,
     /// The planes on which it has failed and not worked since, each with the time at which that began.
     broken: BTreeMap<PlaneName, WallTime>,
 }
@@ -87,6 +93,9 @@ impl ApplicationMemory {
         if is_running {
             self.units.failed.clone_from(&facts.failed);
             self.units.hollow.clone_from(&facts.hollow);
+        }
+        if facts.listener.is_some() {
+            self.units.listener.clone_from(&facts.listener);
         }
         if !facts.timers.is_empty() {
             self.units.timers.clone_from(&facts.timers);

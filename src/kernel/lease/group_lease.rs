@@ -563,6 +563,7 @@ impl GroupLease {
         (self.active, self.last, self.fence) = (Some((plane, epoch)), epoch, None);
         self.resigned = false;
         self.asked.clear();
+        self.application.last.clone_from(&self.application.units);
         Ok(())
     }
 

@@ -55,10 +55,12 @@ pub(super) fn open(
         let lease = Arc::new(GuardedLease::new(&file.data_dir, name));
         let processes = match file.applications.get(name).filter(|it| !it.units.is_empty()) {
             Some(settings) => {
-                let of_stores =
-                    file.groups.keys().flat_map(|it| file.units_of_stores(it)).collect();
+                let others = file.applications.iter().filter(|(other, _)| *other != name);
+                let of_stores = file.groups.keys().flat_map(|it| file.units_of_stores(it));
+                let foreign =
+                    of_stores.chain(others.flat_map(|(_, it)| it.units.clone())).collect();
                 let units =
-                    Units::new(name.clone(), settings.clone(), of_stores, lease.files.directory());
+                    Units::new(name.clone(), settings.clone(), foreign, lease.files.directory());
                 Some(Processes::Units(Box::new(units)))
             }
             None => (!own.activate.is_empty() && own.state.is_empty()).then_some(Processes::Hooks),

@@ -46,8 +46,10 @@ const LOCK: &str = "guard.lock";
 /// The file in `data_dir` that a new guard locks until it is in charge.
 const NEXT_LOCK: &str = "next-guard.lock";
 
-/// The time after which systemd replaces a silent guard: at least, and at most.
+/// The time after which systemd replaces a silent guard: during a fence, and at most.
 const EXPIRY: (Duration, Duration) = (Duration::from_millis(500), Duration::from_secs(3));
+/// Time that a guard has to begin a fence that is due.
+const TO_BEGIN: Duration = Duration::from_millis(100);
 
 /// What a guard reads from its standard input.
 #[derive(Debug, Serialize, Deserialize)]
@@ -148,18 +150,19 @@ impl Guard<'_> {
         while service::watched_every().is_some() {
             let now = Clock.now();
             let due = locked(&self.due).values().min().copied().unwrap_or(Moment::NEVER);
-            let left = due.since(now).clamp(EXPIRY.0, EXPIRY.1);
+            let ahead = due.since(now).min(EXPIRY.1);
+            let left = if ahead.is_zero() { EXPIRY.0 } else { ahead + TO_BEGIN };
             if expires.since(now) < 2 * EXPIRY.0 || now + left < expires {
                 service::alive_for(left);
                 expires = now + left;
             }
-            sleep(EXPIRY.0 / 3).await;
+            sleep((left - TO_BEGIN).min(EXPIRY.0 / 3)).await;
         }
         std::future::pending().await
     }
 
     async fn watch(&self, name: &GroupName, group: &Group) {
-        let mut when_replaced = None;
+        let (mut when_replaced, mut last_read) = (None, None);
         loop {
             // This must be known before the lease is read: a living agent may store one later.
             let standing = *locked(&self.standing);
@@ -168,8 +171,10 @@ impl Guard<'_> {
             let lease = match group.lease.files.lease() {
                 Ok(None) if !is_needed => break,
                 Ok(lease) => lease,
-                Err(_) => None,
+                // A disk that fails does not prolong a lease.
+                Err(_) => last_read,
             };
+            last_read = lease.clone();
             let due = lease.as_ref().map_or(Moment::NEVER, |it| self.due(it));
             if standing == Standing::Replaced
                 && (due == Moment::NEVER

@@ -17,6 +17,7 @@ mod systemd;
 mod tend;
 mod timers;
 
+use std::collections::BTreeMap;
 use std::path::Path;
 use std::sync::Mutex;
 use std::time::Duration;
@@ -29,6 +30,7 @@ use tokio::time::Instant;
 use self::containers::Policies;
 use self::health::Health;
 use self::members::Member;
+pub(crate) use self::permits::list_of_units;
 use self::systemd::UnitState;
 pub(super) use self::systemd::systemctl;
 use self::tend::Failures;
@@ -42,8 +44,8 @@ const POLL: Duration = Duration::from_millis(50);
 pub(super) struct Units {
     group: GroupName,
     settings: ApplicationSettings,
-    /// The units of the host's databases, which also run on the standby.
-    of_stores: Vec<String>,
+    /// The units of the host's databases and of its other groups.
+    foreign: Vec<String>,
     health: Option<Health>,
     policies: Policies,
     state: Mutex<State>,
@@ -74,6 +76,8 @@ struct State {
     problem: Option<String>,
     /// The first check that has found the main unit in an administrator's restart.
     restarts_since: Option<Instant>,
+    /// The command lines of the container clients that each unit has run last.
+    clients: BTreeMap<String, Vec<String>>,
     failures: Failures,
     facts: UnitFacts,
 }
@@ -83,7 +87,7 @@ impl Units {
     pub(super) fn new(
         group: GroupName,
         settings: ApplicationSettings,
-        of_stores: Vec<String>,
+        foreign: Vec<String>,
         directory: &Path,
     ) -> Self {
         let is_taken =
@@ -96,7 +100,7 @@ impl Units {
             policies: Policies::new(directory.join("restart-policies")),
             group,
             settings,
-            of_stores,
+            foreign,
             state: Mutex::new(State { is_taken, ..State::default() }),
             stopping: tokio::sync::Mutex::default(),
             reviving: tokio::sync::Mutex::default(),

@@ -18,6 +18,7 @@ use biplane_kernel::switchover::{State, Switchover};
 use biplane_model::{LedgerTime, Moment};
 
 use super::{Book, Finding, Oracle};
+use crate::cluster::APPLICATION_START;
 use crate::queue::{Micros, SECOND};
 use crate::troubles::Trouble;
 
@@ -65,11 +66,16 @@ fn limit_of(ledger: &Ledger, s: &Switchover) -> Option<Duration> {
             let mut alarms = ledger.alarms_kept().open.values().map(|alarm| &alarm.condition);
             let is_reported =
                 alarms.any(|it| it.kind == AlarmKind::Stuck && it.group.as_ref() == Some(&s.group));
-            let database = ledger.database(&s.group).map(|(settings, _)| settings.within);
+            let database = ledger.database(&s.group).map(|(settings, _)| settings.all_within());
             let catch_up = database.or_else(|| Some(group.hooks.replication.as_ref()?.within));
             (!is_reported).then(|| lease.wait() + votes + catch_up.unwrap_or_default())
         }
-        (State::Activating, _) => Some(group.exclusive?.start),
+        (State::Activating, _) => {
+            let has_units = ledger.database(&s.group).is_some_and(|(it, _)| !it.others.is_empty());
+            Some(
+                group.exclusive?.start + if has_units { APPLICATION_START } else { Duration::ZERO },
+            )
+        }
         (State::Verifying, _) => Some(config.timing.verify_timeout),
         _ => None,
     }

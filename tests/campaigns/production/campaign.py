@@ -12,6 +12,7 @@ import application
 import long_run
 import moving_address
 import on_call
+import overlap
 import partial
 import real_clients
 import sandbox
@@ -109,12 +110,15 @@ def run_deployment(options):
                     deployment.certificate_seconds = long_run.CERTIFICATE_SECONDS
                 if options.part in application.APPLICATIONS:
                     took = application.install(deployment, application.APPLICATIONS[options.part])
+                elif options.part == "overlap":
+                    took = overlap.install(deployment)
                 else:
                     took = deployment.install("--active-gateway-only" if options.layout == "active-gateway" else "")
                 print(f"ok     the guide, from empty hosts to the drills, in {took:.0f} s")
                 if options.layout == "moving-address":
                     moving_address.install(deployment)
-                deployment.settle()
+                # Without a drill, its standby is unproven.
+                (overlap.settle if options.part == "overlap" else Deployment.settle)(deployment)
                 passed = run_part(deployment, options)
             finally:
                 deployment.heal()
@@ -136,6 +140,8 @@ def raise_budget(deployment):
 def run_part(deployment, options):
     if options.part in application.APPLICATIONS:
         return application.prove(deployment, options.part, options.moves, options.names)
+    if options.part == "overlap":
+        return overlap.prove(deployment, options.names)
     if options.part == "ordinary":
         return partial.ordinary_day(deployment, int(*options.names or [3600]))
     if options.part == "partial":
@@ -167,7 +173,7 @@ def run_part(deployment, options):
 
 def main():
     parser = argparse.ArgumentParser(prog="tests/campaign production")
-    parser.add_argument("part", nargs="?", default="faults", choices=["faults", "partial", "quiet", "ordinary", "quick", "standby", "firewalls", "on-call", "clients", *application.APPLICATIONS])
+    parser.add_argument("part", nargs="?", default="faults", choices=["faults", "partial", "quiet", "ordinary", "quick", "standby", "firewalls", "on-call", "clients", "overlap", *application.APPLICATIONS])
     parser.add_argument("names", nargs="*")
     parser.add_argument("--layout", choices=["all-gateways", "active-gateway", "moving-address"], default="all-gateways")
     parser.add_argument("--moves", type=int, default=20, help="repetitions of each planned event")
@@ -181,7 +187,9 @@ def main():
     if known := {"faults": [*FAULTS, *SCENARIOS], "partial": partial.NAMES, "clients": real_clients.NAMES}.get(options.part):
         require(set(options.names) <= set(known), f"the faults are: {', '.join(known)}")
         shares = [share for job in range(options.jobs) if (share := (options.names or known)[job :: options.jobs])]
-    clients = {"quick": ["chromium", "certutil"], "firewalls": ["ufw", "firewalld"], "clients": ["chromium", "certutil", "firefox-esr", "go", "java", "bird"]}
+    if options.part == "overlap" and (rounds := (options.names or ["200"])[0]).isdigit():
+        shares = [[str(len(range(job, int(rounds), options.jobs))), str(job)] for job in range(options.jobs)]
+    clients = {"overlap": ["dockerd", "podman", "busybox", "btrfs"], "quick": ["chromium", "certutil"], "firewalls": ["ufw", "firewalld"], "clients": ["chromium", "certutil", "firefox-esr", "go", "java", "bird"]}
     clients |= {name: [it.program, "gitea", "git", "btrfs"] for name, it in application.APPLICATIONS.items()}
     exit_unless_installed(PROGRAMS + sites.TOOLS + clients.get(options.part, []), ["psycopg2"], root=True)
     common = ["--binary", binary_or_build(options.binary, "release"), *["--keep"] * options.keep, "--layout", options.layout, "--moves", str(options.moves)]

@@ -14,7 +14,7 @@ class Process:
     # Its own ports, and those to which it connects.
     ports: str
     calls: str = ""
-    # The agent's guard is in the agent's unit, and is a process of its own.
+    # A server that the agent has started without a unit is in the agent's.
     whom: str = "all"
 
 

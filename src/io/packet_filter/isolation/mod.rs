@@ -172,19 +172,7 @@ fn read_set(json: &str) -> Vec<SeenCrossing> {
 
 /// Returns the TCP ports on which this host accepts connections.
 fn listening_ports() -> BTreeSet<u16> {
-    use std::io::{BufRead as _, BufReader};
-    const LISTEN: &str = "0A";
-    let port = |line: String| match line.split_whitespace().collect::<Vec<_>>()[..] {
-        [_, local, _, LISTEN, ..] => u16::from_str_radix(local.rsplit(':').next()?, 16).ok(),
-        _ => None,
-    };
-    let files = ["/proc/net/tcp", "/proc/net/tcp6"]
-        .into_iter()
-        .filter_map(|it| std::fs::File::open(it).ok());
-    // Linux lists the listening sockets first.
-    files
-        .flat_map(|file| BufReader::new(file).lines().skip(1).map_while(Result::ok).map_while(port))
-        .collect()
+    biplane_net::listening::sockets().map(|it| it.port).collect()
 }
 
 #[cfg(test)]

@@ -52,7 +52,7 @@ impl Database {
     }
 
     /// Returns the time that a switchover waits for the standbys of all stores.
-    pub(crate) fn all_within(&self) -> Duration {
+    pub fn all_within(&self) -> Duration {
         self.others.values().map(|it| it.within).fold(self.within, Duration::max)
     }
 

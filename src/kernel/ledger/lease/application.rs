@@ -4,18 +4,16 @@ use std::sync::Arc;
 
 use biplane_model::{GroupName, Reason, reasons};
 
-use crate::lease::{ApplicationEntry, ProcessState, UnitFacts};
+use crate::lease::{ApplicationEntry, ProcessState};
 use crate::ledger::{Ledger, Ruleset};
 
 impl Ledger {
     /// Returns the group's part of the lease table.
     pub(crate) fn application_entry(&self, group: &GroupName) -> Option<ApplicationEntry> {
         let lease = self.last_tenure(group).filter(|_| self.has(Ruleset::V15))?;
-        // The table would otherwise change with each run of a timer.
-        let runs = lease.processes().any(|it| it.state == ProcessState::Running);
         Some(ApplicationEntry {
             public_name: self.settings.group(group).and_then(|it| it.public_name.clone()),
-            last: if runs { UnitFacts::default() } else { lease.application.units.clone() },
+            last: lease.application.last.clone(),
         })
     }
 

@@ -42,8 +42,9 @@ impl Ledger {
             let longest = if is_long { limits::USERS_HELD_FOR_RESTART } else { limits::USERS_HELD };
             let stages = HoldStage::ALL.into_iter().filter(|it| *it <= stage);
             for group in stages.flat_map(|it| self.held_at(&switchover.group, it)) {
-                let closes_streams =
-                    self.processes_stopped_by(&switchover.group).any(|(it, _)| it == group);
+                let closes_streams = is_long
+                    && (*group == switchover.group
+                        || self.leader_of(group) == Some(&switchover.group));
                 let new =
                     UserHold { id: index, after_ms: 0, for_ms: whole_ms(longest), closes_streams };
                 let known = holds.entry(group).or_insert(new);

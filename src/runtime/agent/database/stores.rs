@@ -406,7 +406,7 @@ impl Engine for Stores {
     }
 
     fn runs_replaced_program(&self) -> bool {
-        self.first().runs_replaced_program()
+        self.members.iter().any(|it| it.engine.runs_replaced_program())
     }
 
     fn directories(&self) -> Vec<PathBuf> {
@@ -440,6 +440,8 @@ impl Engine for Stores {
     }
 
     async fn stop_standby(&self) -> Result<(), EngineError> {
+        let replaced = self.members[1..].iter().filter(|it| it.engine.runs_replaced_program());
+        self.all(replaced.map(|it| (it, it.engine.stop_standby()))).await?;
         self.first().stop_standby().await
     }
 

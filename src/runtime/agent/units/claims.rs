@@ -1,5 +1,4 @@
-//! Reads from a unit's commands which of Docker's containers it runs, and whether its work happens where the agent
-//! cannot end it. Podman needs none of this: its containers descend from a process that stays in the unit.
+//! Reads from a unit's commands which containers it runs, and whether its work happens where the agent cannot end it.
 
 use std::io::Read as _;
 use std::path::{Path, PathBuf};
@@ -12,7 +11,12 @@ use super::members::{Member, Role};
 /// The size up to which a unit's script is read.
 const SCRIPT_BYTES: u64 = 64 << 10;
 
-/// A unit's claim to containers.
+/// Programs whose arguments are only text.
+const PRINTERS: [&str; 3] = ["echo", "printf", "logger"];
+/// Programs that end no process, so a unit that stops with one has none elsewhere.
+const INERT: [&str; 8] = ["true", "rm", "rmdir", "umount", "ip", "iptables", "nft", "sysctl"];
+
+/// A unit's claim to Docker's containers.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(super) enum Claim {
     /// The container with this name or id.
@@ -21,6 +25,10 @@ pub(super) enum Claim {
     Project(String),
     /// Those of the Compose project in this directory.
     Directory(PathBuf),
+    /// Those of a project that come from the file with this name.
+    File(Box<Self>, String),
+    /// Those that `compose run` has made in a project.
+    OneOff(Box<Self>),
 }
 
 impl Claim {
@@ -34,6 +42,14 @@ impl Claim {
             Self::Project(name) => label("com.docker.compose.project") == Some(name),
             Self::Directory(directory) => label("com.docker.compose.project.working_dir")
                 .is_some_and(|it| resolved(Path::new(it)) == resolved(directory)),
+            Self::File(project, name) => {
+                let files = label("com.docker.compose.project.config_files");
+                project.covers(container)
+                    && files.is_none_or(|it| it.split(',').any(|it| Path::new(it).ends_with(name)))
+            }
+            Self::OneOff(project) => {
+                project.covers(container) && label("com.docker.compose.oneoff") == Some("True")
+            }
         }
     }
 }
@@ -46,7 +62,10 @@ fn resolved(path: &Path) -> PathBuf {
 #[derive(Debug, Default)]
 pub(super) struct Work {
     pub(super) claims: Vec<Claim>,
-    uses_podman: bool,
+    /// The names of its Podman containers. Others are found as descendants of the unit's processes.
+    pub(super) of_podman: Vec<String>,
+    /// The arguments of an `exec` that is the unit's main process.
+    enters: Option<Vec<String>>,
     /// Why the agent could not find or end a container, and the remedy.
     obstacle: Option<&'static str>,
 }
@@ -84,7 +103,11 @@ impl Work {
             .into_iter()
             .flat_map(|it| unit.commands(it));
         let texts = commands.flat_map(|it| [Some(it.to_owned()), script_of(it)]).flatten();
+        let variables =
+            unit.value("Environment").split_whitespace().filter_map(|it| it.split_once('='));
         for text in texts.chain(running.iter().cloned()) {
+            let text = (variables.clone())
+                .fold(text, |text, (name, value)| text.replace(&format!("${{{name}}}"), value));
             let mut directory =
                 Path::new("/").join(unit.value("WorkingDirectory").trim_start_matches('!'));
             for command in text
@@ -97,6 +120,15 @@ impl Work {
                 );
                 directory.extend(option(&words, &["cd"]));
                 work.read_command(&words, &directory, owns_what_it_starts);
+            }
+        }
+        if owns_what_it_starts {
+            let words = Vec::from_iter(unit.commands("ExecStart").flat_map(str::split_whitespace));
+            if let [client, "exec", rest @ ..] | [client, "container", "exec", rest @ ..] =
+                &words[..]
+                && ["docker", "podman"].iter().any(|it| Path::new(client).ends_with(it))
+            {
+                work.enters = Some(rest.iter().map(|it| (*it).to_owned()).collect());
             }
         }
         let project = unit
@@ -116,6 +148,9 @@ impl Work {
             ["docker", "docker-compose", "podman", "podman-compose"].contains(&&*program(it))
         };
         let Some(place) = words.iter().position(is_client) else { return };
+        if words[..place].iter().any(|it| PRINTERS.contains(&&*program(it))) {
+            return;
+        }
         let (client, words) = (program(&words[place]), &words[place + 1..]);
         let verbs = ["run", "create", "start", "restart", "up", "exec"];
         let Some(place) = words.iter().position(|it| verbs.contains(it)) else { return };
@@ -129,7 +164,18 @@ impl Work {
         }) {
             self.obstacle = Some(ANOTHER_ENGINE);
         } else if client.starts_with("podman") {
-            self.uses_podman = true;
+            let names = match verb {
+                "run" | "create" => Vec::from_iter(option(rest, &["--name"])),
+                _ if owns_what_it_starts
+                    && client == "podman"
+                    && options.iter().all(|it| *it == "container") =>
+                {
+                    rest.to_vec()
+                }
+                _ => Vec::new(),
+            };
+            let names = names.into_iter().filter(|it| !it.starts_with('-') && !it.contains('$'));
+            self.of_podman.extend(names.map(str::to_owned));
             if option(rest, &["--restart"])
                 .is_some_and(|it| ["always", "unless-stopped"].contains(&it))
             {
@@ -138,8 +184,10 @@ impl Work {
                 );
             }
         } else if client == "docker-compose" || options.contains(&"compose") {
-            if owns_what_it_starts || verb == "run" {
+            if owns_what_it_starts {
                 self.claims.push(project_of(options, directory));
+            } else if verb == "run" {
+                self.claims.push(Claim::OneOff(Box::new(project_of(options, directory))));
             }
         } else if matches!(verb, "run" | "create") {
             match option(rest, &["--name"]) {
@@ -159,16 +207,37 @@ impl Work {
         }
     }
 
-    /// Returns why no fence could end the unit's containers, and the remedy.
-    pub(super) fn refusal(&self, Member { unit, .. }: &Member) -> Option<String> {
-        Some(format!("the unit {} {}", unit.name, self.obstacle?))
+    /// Returns whether one of these words may name a container of the unit. Compose chooses the names of its own.
+    fn may_run(&self, words: &[String]) -> bool {
+        let may_cover = |claim: &Claim| {
+            if let Claim::Named(name) = claim { words.contains(name) } else { true }
+        };
+        self.claims.iter().any(may_cover) || self.of_podman.iter().any(|it| words.contains(it))
+    }
+
+    /// Returns why no fence could end the unit's containers, and the remedy. `all` are the works of the group.
+    pub(super) fn refusal(&self, Member { unit, .. }: &Member, all: &[Self]) -> Option<String> {
+        let is_guest =
+            self.enters.as_ref().is_some_and(|words| !all.iter().any(|it| it.may_run(words)));
+        let obstacle = if is_guest {
+            "runs in a container that is not the group's: add that container's unit to `units`"
+        } else {
+            self.obstacle?
+        };
+        Some(format!("the unit {} {obstacle}", unit.name))
     }
 
     /// Returns a name for this version of a unit that needs no process to be active, and has something to stop. Only its
     /// start shows whether that runs inside it.
     pub(super) fn may_be_hollow(&self, Member { unit, .. }: &Member) -> Option<String> {
-        let stops_something = unit.commands("ExecStop").any(|it| !it.ends_with("/true"));
-        if !unit.remains() || !stops_something || !self.claims.is_empty() || self.uses_podman {
+        let mut programs = unit.commands("ExecStop").filter_map(|it| it.split_whitespace().next());
+        let stops_something =
+            programs.any(|program| !INERT.iter().any(|it| Path::new(program).ends_with(it)));
+        if !unit.remains()
+            || !stops_something
+            || !self.claims.is_empty()
+            || !self.of_podman.is_empty()
+        {
             return None;
         }
         let commands = String::from_iter(
@@ -184,9 +253,13 @@ fn project_of(options: &[&str], directory: &Path) -> Claim {
     if let Some(name) = option(options, &["-p", "--project-name"]) {
         return Claim::Project(name.to_owned());
     }
-    let of_file = || Path::new(option(options, &["-f", "--file"])?).parent();
-    let named = option(options, &["--project-directory"]).map(Path::new).or_else(of_file);
-    Claim::Directory(directory.join(named.unwrap_or_else(|| Path::new(""))))
+    let file = option(options, &["-f", "--file"]).map(Path::new);
+    let named = option(options, &["--project-directory"]).map(Path::new).or_else(|| file?.parent());
+    let project = Claim::Directory(directory.join(named.unwrap_or_else(|| Path::new(""))));
+    match file.and_then(|it| it.file_name()?.to_str()).filter(|it| !it.contains('$')) {
+        Some(name) => Claim::File(Box::new(project), name.to_owned()),
+        None => project,
+    }
 }
 
 #[cfg(test)]
@@ -213,7 +286,21 @@ mod tests {
             (Role::Server, "/usr/bin/docker run --rm --link db --name=web postgres", named("web")),
             (Role::Server, "/usr/bin/docker container start -a web", named("web")),
             (Role::Server, "/usr/bin/docker compose up -d", directory("/opt/app")),
-            (Role::Server, "/usr/bin/docker-compose -f sub/c.yml up", directory("/opt/app/sub")),
+            (
+                Role::Server,
+                "/usr/bin/docker-compose -f sub/c.yml up",
+                vec![Claim::File(
+                    Box::new(Claim::Directory("/opt/app/sub".into())),
+                    "c.yml".to_owned(),
+                )],
+            ),
+            (
+                Role::Job,
+                "/usr/bin/docker compose run x",
+                vec![Claim::OneOff(Box::new(Claim::Directory("/opt/app".into())))],
+            ),
+            (Role::Server, "/usr/bin/docker run --name ${N} image", named("given")),
+            (Role::Server, "/bin/sh -c echo try docker run --name web image", vec![]),
             (Role::Server, "/bin/sh -c cd /srv/x && docker compose up -d", directory("/srv/x")),
             (
                 Role::Server,
@@ -225,7 +312,11 @@ mod tests {
             (Role::Job, "/usr/bin/docker exec db docker-run start", vec![]),
             (Role::Job, "/bin/sh -c docker stop db; tar c /x; docker start db", vec![]),
         ] {
-            assert_eq!(Work::of(&member(role, start, ""), &[]).claims, claims, "{start}");
+            assert_eq!(
+                Work::of(&member(role, start, "Environment=N=given"), &[]).claims,
+                claims,
+                "{start}"
+            );
         }
     }
 
@@ -235,12 +326,15 @@ mod tests {
         for (start, more, remedy) in [
             ("/usr/bin/docker run --rm image", "", Some("--name")),
             ("/usr/bin/docker -H ssh://other run --name web image", "", Some("another engine")),
-            ("/usr/bin/podman run -d --restart=always image", remains, Some("Restart=")),
-            ("/usr/bin/podman run -d image", remains, None),
+            ("/usr/bin/podman run -d --name web --restart=always image", remains, Some("Restart=")),
+            ("/usr/bin/podman start web", remains, None),
+            ("/usr/bin/docker exec -u app other worker", "", Some("not the group's")),
+            ("/usr/bin/docker exec -u app own worker", "", None),
             ("/usr/bin/docker compose up -d", remains, None),
         ] {
+            let others = [Work::of(&member(Role::Server, "/usr/bin/docker start own", ""), &[])];
             let member = member(Role::Server, start, more);
-            let refusal = Work::of(&member, &[]).refusal(&member);
+            let refusal = Work::of(&member, &[]).refusal(&member, &others);
             assert_eq!(Work::of(&member, &[]).may_be_hollow(&member), None, "{start}");
             assert_eq!(refusal.is_some(), remedy.is_some(), "{start}: {refusal:?}");
             assert!(

@@ -16,6 +16,8 @@ pub(super) struct Policies {
     directory: PathBuf,
     /// The containers that are known to have none.
     seen: Mutex<BTreeSet<String>>,
+    /// The containers that somebody has stopped. Docker soon forgets that.
+    stopped: Mutex<BTreeSet<String>>,
 }
 
 /// Returns the containers with one of these claims, or `None` if Docker does not run.
@@ -31,13 +33,15 @@ pub(super) async fn claimed(claims: &[Claim]) -> Result<Option<Vec<Container>>, 
 
 impl Policies {
     pub(super) fn new(directory: PathBuf) -> Self {
-        Self { directory, seen: Mutex::default() }
+        Self { directory, seen: Mutex::default(), stopped: Mutex::default() }
     }
 
     /// `containers` are all of the group's.
     pub(super) async fn take_over(&self, containers: &[Container]) -> Result<(), String> {
         let ids = BTreeSet::from_iter(containers.iter().map(|it| it.id.as_str()));
-        locked(&self.seen).retain(|it| ids.contains(it.as_str()));
+        for known in [&self.seen, &self.stopped] {
+            locked(known).retain(|it| ids.contains(it.as_str()));
+        }
         for file in std::fs::read_dir(&self.directory).into_iter().flatten().flatten() {
             if !ids.contains(&*file.file_name().to_string_lossy()) {
                 // A file that stays names no container.
@@ -70,12 +74,15 @@ impl Policies {
         let Ok(policy) = std::fs::read_to_string(self.directory.join(&container.id)) else {
             return Ok(());
         };
-        if !container.has_ended()
-            || !container
-                .own_exit_code()
-                .await?
-                .is_some_and(|code| code != 0 || policy != "on-failure")
-        {
+        if !container.has_ended() {
+            locked(&self.stopped).remove(&container.id);
+            return Ok(());
+        }
+        if locked(&self.stopped).contains(&container.id) || container.was_stopped().await? {
+            locked(&self.stopped).insert(container.id.clone());
+            return Ok(());
+        }
+        if policy == "on-failure" && container.exit_code().await? == 0 {
             return Ok(());
         }
         tracing::info!(

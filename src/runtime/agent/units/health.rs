@@ -24,6 +24,9 @@ pub(super) enum Answer {
     Redirect(String),
     /// A status from 400 to 499, as for a page that does not exist.
     Refused(String),
+    /// A server answers with an error of its own.
+    Erring(String),
+    /// No answer has come.
     Failed(String),
 }
 
@@ -31,7 +34,9 @@ impl Answer {
     pub(super) fn into_result(self) -> Result<(), String> {
         match self {
             Self::Passed => Ok(()),
-            Self::Redirect(why) | Self::Refused(why) | Self::Failed(why) => Err(why),
+            Self::Redirect(why) | Self::Refused(why) | Self::Erring(why) | Self::Failed(why) => {
+                Err(why)
+            }
         }
     }
 }
@@ -62,6 +67,10 @@ impl Health {
         let mut page = public_name.map(host).unwrap_or_default() + &self.url.path;
         page.truncate(page.floor_char_boundary(biplane_model::DATABASE_TEXT));
         HealthPage::Proven(page)
+    }
+
+    pub(super) const fn port(&self) -> u16 {
+        self.url.port
     }
 
     fn describe(&self, public_name: Option<&Endpoint>) -> String {
@@ -97,7 +106,7 @@ impl Health {
             }
             300..400 => Answer::Redirect(format!("{page} only redirects, which proves nothing")),
             400..500 => Answer::Refused(text),
-            _ => Answer::Failed(text),
+            _ => Answer::Erring(text),
         }
     }
 

@@ -10,7 +10,9 @@ const MEMBERS: usize = 1_024;
 const PULLS_IN: [&str; 4] = ["Wants", "Requires", "BindsTo", "Upholds"];
 /// The properties that name the units which cannot run without this one, or only run for it.
 const OWNS: [&str; 3] = ["Triggers", "ConsistsOf", "BoundBy"];
-const PULLED_IN_BY: [&str; 5] = ["WantedBy", "RequiredBy", "BoundBy", "UpheldBy", "TriggeredBy"];
+const PULLED_IN_BY: [&str; 4] = ["WantedBy", "RequiredBy", "UpheldBy", "TriggeredBy"];
+/// The places of the units that come with packages.
+const PACKAGED: [&str; 3] = ["/lib/", "/usr/lib/", "/run/systemd/generator.late/"];
 /// The beginnings of the names of units that must also run on the standby.
 const OF_THE_HOST: [&str; 6] =
     ["biplane-", "systemd-", "postgresql.service", "docker.s", "containerd.", "podman.s"];
@@ -45,15 +47,28 @@ pub(super) fn names<'a>(members: impl IntoIterator<Item = &'a Member>) -> Vec<St
     members.into_iter().map(|it| it.unit.name.clone()).collect()
 }
 
+/// Returns the names in the order of a stop. `systemctl` gives one order after the other, so `After=` only holds if the
+/// later unit comes first.
+pub(super) fn in_stop_order(members: &[Member]) -> Vec<String> {
+    let mut left = Vec::from_iter(members.iter().map(|it| (it, it.unit.names(&["After"]))));
+    let mut order = Vec::new();
+    while !left.is_empty() {
+        let is_needed = |name: &String| left.iter().any(|(_, after)| after.contains(name));
+        let next = left.iter().position(|(it, _)| !is_needed(&it.unit.name)).unwrap_or_default();
+        order.push(left.remove(next).0.unit.name.clone());
+    }
+    order
+}
+
 /// Returns the same members as they are now.
 pub(super) async fn refresh(members: &[Member]) -> Result<Vec<Member>, String> {
     let units = show(&names(members)).await?;
     Ok(members.iter().zip(units).map(|(it, unit)| Member { unit, role: it.role }).collect())
 }
 
-/// Returns the `listed` units first, and then those that run only for them. `of_stores` are the units of databases.
-pub(super) async fn find(listed: &[String], of_stores: &[String]) -> Result<Vec<Member>, String> {
-    let mut family = Family::new(show(listed).await?, of_stores);
+/// Returns the `listed` units first, and then those that run only for them. `foreign` are those of databases and other groups.
+pub(super) async fn find(listed: &[String], foreign: &[String]) -> Result<Vec<Member>, String> {
+    let mut family = Family::new(show(listed).await?, foreign);
     loop {
         let unknown = family.grow();
         if unknown.is_empty() {
@@ -72,14 +87,14 @@ struct Family<'a> {
     listed: usize,
     /// The units that a member names.
     others: BTreeMap<String, Unit>,
-    of_stores: &'a [String],
+    foreign: &'a [String],
 }
 
 impl<'a> Family<'a> {
-    fn new(listed: Vec<Unit>, of_stores: &'a [String]) -> Self {
+    fn new(listed: Vec<Unit>, foreign: &'a [String]) -> Self {
         let mut seen = BTreeSet::new();
         let members = Vec::from_iter(listed.into_iter().filter(|it| seen.insert(it.name.clone())));
-        Self { listed: members.len(), members, others: BTreeMap::new(), of_stores }
+        Self { listed: members.len(), members, others: BTreeMap::new(), foreign }
     }
 
     fn has(&self, name: &str) -> bool {
@@ -104,19 +119,33 @@ impl<'a> Family<'a> {
     fn belongs(&self, unit: &Unit) -> bool {
         let is_of_host = unit.value("LoadState") != "loaded"
             || unit.value("Documentation").contains("systemd.special")
-            || unit.names(&["Names"]).iter().any(|it| self.of_stores.contains(it));
+            || unit.names(&["Names"]).iter().any(|it| self.foreign.contains(it));
         if is_of_host || self.has(&unit.name) {
             return false;
         }
         if self.members.iter().any(|it| it.names(&OWNS).contains(&unit.name)) {
             return true;
         }
+        let pulled_in_by = unit.names(&PULLED_IN_BY);
+        if unit.value("DefaultDependencies") == "no"
+            || pulled_in_by.iter().any(|it| self.foreign.contains(it))
+        {
+            return false;
+        }
         // A mail server or a VPN that the host starts at boot is not the application's, although that wants it.
         let user = unit.value("User");
         let has_same_user = !["", "root", "0"].contains(&user)
             && self.members.iter().any(|it| it.value("User") == user);
-        unit.value("DefaultDependencies") != "no"
-            && (has_same_user || unit.names(&PULLED_IN_BY).iter().all(|it| self.has(it)))
+        let is_handmade = !PACKAGED.iter().any(|it| unit.value("FragmentPath").starts_with(it))
+            && !unit
+                .names(&["Before"])
+                .iter()
+                .any(|it| it.starts_with("network") || it.starts_with("remote-fs"));
+        let is_boot = |name: &str| {
+            ["multi-user.target", "default.target", "graphical.target", "timers.target"]
+                .contains(&name)
+        };
+        has_same_user || pulled_in_by.iter().all(|it| self.has(it) || (is_handmade && is_boot(it)))
     }
 
     fn into_members(self) -> Vec<Member> {
@@ -170,10 +199,13 @@ mod tests {
             1,
             &[
                 "app.service; User=app; ConsistsOf=part.service; Requires=docker.service postgresql@15-main.service system.slice; \
-             Wants=part.service own.service mail.service same.service time-sync.target all.target",
+             Wants=part.service own.service enabled.service vpn.service shared.service mail.service same.service time-sync.target all.target",
                 "part.service; WantedBy=multi-user.target",
                 "own.service; WantedBy=app.service",
-                "mail.service; WantedBy=app.service multi-user.target",
+                "mail.service; FragmentPath=/lib/systemd/system/mail.service; WantedBy=app.service multi-user.target",
+                "enabled.service; WantedBy=app.service multi-user.target",
+                "vpn.service; Before=network-online.target; WantedBy=app.service multi-user.target",
+                "shared.service; WantedBy=app.service sshd.service",
                 "same.service; User=app; WantedBy=app.service multi-user.target",
                 "postgresql@15-main.service; RequiredBy=app.service",
                 "time-sync.target; Documentation=\"man:systemd.special(7)\"; WantedBy=app.service",
@@ -187,12 +219,20 @@ mod tests {
             [
                 "app.service",
                 "all.target",
+                "enabled.service",
                 "own.service",
                 "part.service",
                 "same.service",
                 "worker@a\\x2db.service"
             ]
         );
+    }
+
+    #[test]
+    fn unit_stops_before_those_that_it_starts_after() {
+        let members = ["Id=cache\nAfter=x", "Id=queue\nAfter=cache", "Id=web\nAfter=cache queue"]
+            .map(|it| Member { unit: Unit::new(it), role: Role::Server });
+        assert_eq!(in_stop_order(&members), ["web", "queue", "cache"]);
     }
 
     #[test]

@@ -85,6 +85,10 @@ impl List {
     }
 }
 
+pub(crate) fn list_of_units(group: &GroupName) -> PathBuf {
+    List::Units.file(group)
+}
+
 /// Returns shell commands that kill what the lists name. They prove nothing, but need no program of Biplane.
 pub(super) fn shell_fence(group: &GroupName) -> String {
     let [units, cgroups] =

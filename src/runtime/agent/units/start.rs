@@ -4,8 +4,8 @@ use std::path::PathBuf;
 use std::sync::Mutex;
 use std::time::Duration;
 
-use biplane_io::agent::{freeze_cgroup, signal_cgroup};
-use biplane_kernel::lease::{ApplicationEntry, HealthPage};
+use biplane_io::agent::{freeze_cgroup, process, processes_in, signal_cgroup};
+use biplane_kernel::lease::{ApplicationEntry, HealthPage, UnitFacts};
 use rustix::process::Signal;
 use tokio::time::{Instant, sleep};
 
@@ -16,9 +16,12 @@ use super::survey::cgroups_of;
 use super::systemd::{Unit, UnitState, systemctl};
 use super::{POLL, Units, timers};
 use crate::agent::locked;
+use crate::reload::off_thread;
 
 /// The number of restarts by systemd after which a start has failed, so that users need not wait for `start_timeout`.
 const RESTARTS_IN_START: u32 = 3;
+/// A page that answers with errors for this long is taken to need a unit that has failed.
+const ERRING_IN_START: Duration = Duration::from_secs(3);
 /// Time for which users wait for a unit whose stop was given up, before it is killed.
 const LATE_STOP: Duration = Duration::from_secs(2);
 
@@ -52,6 +55,22 @@ fn main_unit(members: &[Member]) -> Option<&Unit> {
         .or_else(|| Some(&members.iter().find(|it| it.role == Role::Trigger)?.unit))
 }
 
+/// Returns the failure of a unit without which the start cannot succeed. `last` is known if a health page decides.
+fn decisive_failure(
+    members: &[Member],
+    last: Option<&UnitFacts>,
+    keeps_erring: bool,
+) -> Option<String> {
+    let Some(last) = last else { return failure(main_unit(members)?) };
+    // A unit that had failed on the other plane has not kept users from being served there.
+    let mut needed = servers(members).filter(|it| !last.failed.contains(&it.name));
+    if keeps_erring && !needed.clone().any(Unit::has_job) {
+        return needed.find_map(failure);
+    }
+    let listener = servers(members).find(|it| Some(&it.name) == last.listener.as_ref());
+    failure(listener.or_else(|| needed.next()).or_else(|| main_unit(members))?)
+}
+
 impl Units {
     /// Keeps an application that is about to be adopted from writing, while its files move into their volume.
     pub(in crate::agent) async fn freeze_if_adopted(&self) -> Frozen {
@@ -59,7 +78,7 @@ impl Units {
         let frozen = Frozen(if locked(&self.state).is_taken {
             Vec::new()
         } else {
-            self.cgroups(&units, &[])
+            self.cgroups(&units, None)
         });
         while !frozen.0.iter().fold(true, |all, it| freeze_cgroup(it, true) && all) {
             sleep(POLL / 5).await;
@@ -96,7 +115,7 @@ impl Units {
                 .filter(|it| (it.unit.has_failed() || it.unit.restarts() > 0) && !has_run(it)),
         );
         self.write_drop_ins(members).await?;
-        timers::prepare(members, &self.entry().unwrap_or_default().last.timers)?;
+        timers::prepare(members, self.entry().map(|it| it.last.timers).as_ref())?;
         allow(&units)?;
         if !failed.is_empty() {
             let _ = systemctl(&["reset-failed"], failed).await;
@@ -114,6 +133,7 @@ impl Units {
         let entry = self.entry();
         let stopping =
             members::names(members.iter().filter(|it| it.unit.state() == UnitState::Deactivating));
+        let mut errs_since = None;
         loop {
             members = members::refresh(&members).await?;
             if let Some(why) = self
@@ -124,24 +144,28 @@ impl Units {
                 self.stop(progress).await?;
                 return Err(why);
             }
-            let awaited = match &self.health {
-                Some(health) => self.awaited_page(health, entry.as_ref(), began.elapsed()).await,
+            let answer = match &self.health {
+                Some(health) => {
+                    Some(health.ask(entry.as_ref().and_then(|it| it.public_name.as_ref())).await)
+                }
+                None => None,
+            };
+            let errs = matches!(answer, Some(Answer::Erring(_)));
+            errs_since = errs.then(|| errs_since.unwrap_or_else(Instant::now));
+            let awaited = match self.health.as_ref().zip(answer) {
+                Some((health, answer)) => {
+                    self.awaited_page(health, answer, entry.as_ref(), began.elapsed())
+                }
                 None => awaited_unit(&members),
             };
             let Some(awaited) = awaited else {
                 self.on_started();
+                self.note_listener(&members).await;
                 return Ok(());
             };
-            // A unit that had failed on the other plane has not kept users from being served there.
-            let is_known =
-                |unit: &&Unit| entry.as_ref().is_some_and(|it| it.last.failed.contains(&unit.name));
-            let judge = match self.health {
-                Some(_) => {
-                    servers(&members).find(|it| !is_known(it)).or_else(|| main_unit(&members))
-                }
-                None => main_unit(&members),
-            };
-            if let Some(why) = judge.and_then(failure) {
+            let last = entry.as_ref().filter(|_| self.health.is_some()).map(|it| &it.last);
+            let keeps_erring = errs_since.is_some_and(|it| it.elapsed() > ERRING_IN_START);
+            if let Some(why) = decisive_failure(&members, last, keeps_erring) {
                 return Err(why);
             }
             if began.elapsed() > LATE_STOP {
@@ -157,25 +181,38 @@ impl Units {
         }
     }
 
+    async fn note_listener(&self, members: &[Member]) {
+        let Some(port) = self.health.as_ref().map(Health::port) else { return };
+        let units = Vec::from_iter(servers(members).map(|it| it.name.clone()));
+        let found = off_thread(move || {
+            let listens = process::listeners(port);
+            let processes = |unit| {
+                cgroups_of([unit]).into_iter().flat_map(|it| processes_in(&it).unwrap_or_default())
+            };
+            Ok(units.iter().find(|it| processes(it).any(&listens)).cloned())
+        });
+        let listener = found.await.ok().flatten();
+        locked(&self.state).facts.listener = listener;
+    }
+
     /// A page that has never passed may have a typo, so it fails no start.
-    async fn awaited_page(
+    fn awaited_page(
         &self,
         health: &Health,
+        answer: Answer,
         entry: Option<&ApplicationEntry>,
         waited: Duration,
     ) -> Option<String> {
         let name = entry.and_then(|it| it.public_name.as_ref());
-        let is_proven = match entry.and_then(|it| it.last.health.as_ref()) {
-            Some(known) => *known == health.page(name),
-            None => health.has_passed(name),
-        };
+        let is_proven = health.has_passed(name)
+            || entry.is_some_and(|it| it.last.health == Some(health.page(name)));
         let is_patient = waited < self.settings.limits.start * 3 / 4;
-        match health.ask(name).await {
+        match answer {
             Answer::Passed => {
                 locked(&self.state).facts.health = Some(health.page(name));
                 None
             }
-            Answer::Failed(why) if is_patient => Some(why),
+            Answer::Erring(why) | Answer::Failed(why) if is_patient => Some(why),
             answer => answer.into_result().err().filter(|_| is_proven),
         }
     }
@@ -218,10 +255,12 @@ impl Units {
         let (page, verdict) = match health.ask(name).await {
             Answer::Passed => (health.page(name), Ok(())),
             Answer::Redirect(why) => (HealthPage::Unproven(why), Ok(())),
-            Answer::Refused(why) | Answer::Failed(why) if health.has_passed(name) => {
+            Answer::Refused(why) | Answer::Erring(why) | Answer::Failed(why)
+                if health.has_passed(name) =>
+            {
                 (health.page(name), Err(why))
             }
-            Answer::Refused(why) | Answer::Failed(why) => (
+            Answer::Refused(why) | Answer::Erring(why) | Answer::Failed(why) => (
                 HealthPage::Unproven(format!("its health page has never passed, and {why}")),
                 Ok(()),
             ),
@@ -237,4 +276,29 @@ fn awaited_unit(members: &[Member]) -> Option<String> {
     let main = main_unit(members).filter(|it| it.state() != UnitState::Active);
     let awaited = main.or_else(|| servers(members).find(is_late))?;
     Some(format!("{0} is not active; `journalctl -u {0}` there says why", awaited.name))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn failed_worker_ends_a_start_only_if_the_page_seems_to_need_it() {
+        let members = ["Id=worker\nActiveState=failed", "Id=web\nActiveState=active"]
+            .map(|it| Member { unit: Unit::new(it), role: Role::Server });
+        let known = |listener: &str, failed: &str| UnitFacts {
+            listener: Some(listener.to_owned()),
+            failed: [failed.to_owned()].into(),
+            ..UnitFacts::default()
+        };
+        for (last, keeps_erring, ends) in [
+            (known("web", ""), false, false),
+            (known("web", ""), true, true),
+            (known("web", "worker"), true, false),
+            (known("worker", ""), false, true),
+        ] {
+            let failure = decisive_failure(&members, Some(&last), keeps_erring);
+            assert_eq!(failure.is_some(), ends, "{last:?} {keeps_erring}");
+        }
+    }
 }

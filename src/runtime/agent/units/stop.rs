@@ -12,6 +12,7 @@ use tokio::time::{Instant, sleep};
 
 use super::members::{self, Member};
 use super::permits::{List, forbid};
+use super::survey::Survey;
 use super::systemd::{UnitState, systemctl};
 use super::{POLL, Units};
 use crate::agent::locked;
@@ -66,10 +67,12 @@ impl Units {
     pub(in crate::agent) async fn stop(&self, progress: &Mutex<String>) -> Result<(), String> {
         let _stopping = self.stopping.lock().await;
         let units = self.forbid_all()?;
-        let cgroups = self.cgroups(&units, &[]);
+        let cgroups = self.cgroups(&units, None);
+        let mut order = members::in_stop_order(&locked(&self.state).members);
+        order.extend(Vec::from_iter(units.iter().filter(|it| !order.contains(it)).cloned()));
         *locked(progress) = "the units did not stop in time".to_owned();
         // It also fails for a unit that does not exist, so the proof decides.
-        let _ = systemctl(&["stop"], &units).await;
+        let _ = systemctl(&["stop"], order).await;
         self.note_timers();
         cgroups.iter().for_each(|it| signal_cgroup(it, Signal::TERM));
         let began = Instant::now();
@@ -82,12 +85,12 @@ impl Units {
     /// Kills the group's processes, and returns when none is left. `progress` gets what it is waiting for.
     pub(in crate::agent) async fn kill(&self, progress: &Mutex<String>) -> Result<(), String> {
         let mut elsewhere = List::Elsewhere.read(&self.group);
-        let kill = |units: &[String], elsewhere: &BTreeSet<String>, containers: &[Container]| {
+        let kill = |units: &[String], elsewhere: &BTreeSet<String>, survey: Option<&Survey>| {
             let here = Vec::from_iter(units.iter().filter(|it| !elsewhere.contains(*it)).cloned());
-            self.cgroups(&here, containers).iter().for_each(|it| signal_cgroup(it, Signal::KILL));
+            self.cgroups(&here, survey).iter().for_each(|it| signal_cgroup(it, Signal::KILL));
         };
         let forbidden = self.forbid_all();
-        kill(&Vec::from_iter(self.known_units()), &elsewhere, &[]);
+        kill(&Vec::from_iter(self.known_units()), &elsewhere, None);
         forbidden?;
         *locked(progress) = "systemd or Docker does not answer".to_owned();
         let _no_revival = self.reviving.lock().await;
@@ -120,7 +123,7 @@ impl Units {
                 .members
                 .iter()
                 .find_map(|it| unfinished(it, elsewhere.contains(&it.unit.name))))
-            .or_else(|| survivor(&self.cgroups(&units, containers)))
+            .or_else(|| survivor(&self.cgroups(&units, Some(&survey))))
             .or_else(|| {
                 Some(format!(
                     "the container {} runs",
@@ -128,7 +131,7 @@ impl Units {
                 ))
             });
             if left.is_some() {
-                kill(&units, &elsewhere, containers);
+                kill(&units, &elsewhere, Some(&survey));
             }
             // That also waits for a start which is under way. It fails for a container that has removed itself.
             join_all(containers.iter().filter(|it| !it.has_ended()).map(Container::kill)).await;

@@ -1,9 +1,12 @@
 //! Finds everything that runs for a group: its units, their containers, and the cgroups of both.
 
-use std::collections::BTreeSet;
-use std::path::PathBuf;
+use std::collections::{BTreeMap, BTreeSet};
+use std::path::{Path, PathBuf};
 
-use biplane_io::agent::{Container, cgroups_by_name, process, processes_in, scopes_of_descendants};
+use biplane_io::agent::{
+    Container, cgroups_by_name, podman_monitors, process, processes_in, scope_begun_by,
+    scopes_of_descendants,
+};
 
 use super::Units;
 use super::claims::Work;
@@ -25,6 +28,12 @@ pub(super) struct Survey {
 }
 
 impl Survey {
+    /// Returns the cgroups of the members' Podman containers, whoever has started them.
+    pub(super) fn podman_scopes(&self) -> BTreeSet<PathBuf> {
+        let names = Vec::from_iter(self.works.iter().flat_map(|it| it.of_podman.iter().cloned()));
+        scopes_of_descendants(&podman_monitors(&names))
+    }
+
     fn refusal_of(&self, member: &Member, work: &Work) -> Option<String> {
         let hollow = work.may_be_hollow(member).filter(|it| self.hollow.contains(it)).map(|_| {
             format!(
@@ -33,7 +42,7 @@ impl Survey {
                 member.unit.name
             )
         });
-        work.refusal(member).or(hollow)
+        work.refusal(member, &self.works).or(hollow)
     }
 
     /// Returns why no fence could prove that a member's work has ended, and the remedy.
@@ -94,7 +103,7 @@ pub(super) fn cgroups_of<'a>(units: impl IntoIterator<Item = &'a String>) -> Vec
 impl Units {
     /// Asks systemd for the members.
     pub(super) async fn find_members(&self) -> Result<Vec<Member>, String> {
-        let members = members::find(&self.settings.units, &self.of_stores).await?;
+        let members = members::find(&self.settings.units, &self.foreign).await?;
         locked(&self.state).members.clone_from(&members);
         Ok(members)
     }
@@ -104,14 +113,10 @@ impl Units {
         let processes = |member: &Member| {
             cgroups.get(&member.unit.name).and_then(|it| processes_in(it).ok()).unwrap_or_default()
         };
-        let work = |member: &Member| {
-            // Only the client itself counts, and not a program that merely has such an argument.
-            let commands = processes(member).into_iter().map(process::command_line);
-            let clients = commands.filter(|it| {
-                it.first().is_some_and(|it| it.ends_with("/docker") || it == "docker")
-            });
-            Work::of(member, &Vec::from_iter(clients.map(|it| it.join(" "))))
-        };
+        self.note_clients(&cgroups, &members::names(&members));
+        let clients = locked(&self.state).clients.clone();
+        let work =
+            |it: &Member| Work::of(it, clients.get(&it.unit.name).map_or(&[], Vec::as_slice));
         let works = Vec::from_iter(members.iter().map(work));
         let claims = Vec::from_iter(works.iter().flat_map(|it| it.claims.iter().cloned()));
         let containers = claimed(&claims).await?;
@@ -145,14 +150,33 @@ impl Units {
             &self.group,
             &survey.all_elsewhere().map(|(it, _)| it.unit.name.clone()).collect(),
         )?;
-        self.cgroups(&units, survey.containers.as_deref().unwrap_or_default());
+        self.cgroups(&units, Some(survey));
         Ok(())
     }
 
-    /// Returns all cgroups of these units and containers, and records those outside the units. Once a process has lost
+    /// Remembers the command lines of the units' container clients, in which variables have their values. A fence kills
+    /// a client before it looks for its container.
+    fn note_clients(&self, cgroups: &BTreeMap<String, PathBuf>, units: &[String]) {
+        for unit in units {
+            let processes = cgroups.get(unit).and_then(|it| processes_in(it).ok());
+            let commands = processes.into_iter().flatten().map(process::command_line);
+            // Only the client itself counts, and not a program that merely has such an argument.
+            let clients = commands
+                .filter(|it| it.first().is_some_and(|it| Path::new(it).ends_with("docker")));
+            let clients =
+                Vec::from_iter(clients.map(|it| it.join(" ")).filter(|it| it.contains(" run ")));
+            if !clients.is_empty() {
+                locked(&self.state).clients.insert(unit.clone(), clients);
+            }
+        }
+    }
+
+    /// Returns all cgroups of these units and of the survey's containers, and records those outside the units. Once a process has lost
     /// its parent, only that record shows whose it is.
-    pub(super) fn cgroups(&self, units: &[String], containers: &[Container]) -> Vec<PathBuf> {
+    pub(super) fn cgroups(&self, units: &[String], survey: Option<&Survey>) -> Vec<PathBuf> {
         let all = cgroups_by_name();
+        self.note_clients(&all, units);
+        let containers = survey.and_then(|it| it.containers.as_deref()).unwrap_or_default();
         let own = Vec::from_iter(units.iter().filter_map(|it| all.get(it).cloned()));
         let mut outside = BTreeSet::from_iter(
             List::Cgroups.read(&self.group).into_iter().map(PathBuf::from).filter(|it| it.is_dir()),
@@ -162,6 +186,12 @@ impl Units {
                 .filter(|(name, _)| containers.iter().any(|it| name.contains(&it.id)))
                 .map(|(_, path)| path),
         );
+        if let Some(survey) = survey {
+            outside.extend(survey.podman_scopes());
+            // `su` takes itself out of its unit.
+            let main = survey.members.iter().filter_map(|it| it.unit.value("MainPID").parse().ok());
+            outside.extend(main.filter_map(scope_begun_by));
+        }
         let processes = Vec::from_iter(
             own.iter().chain(&outside).flat_map(|it| processes_in(it).unwrap_or_default()),
         );

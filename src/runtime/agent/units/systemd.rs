@@ -5,7 +5,7 @@ use biplane_net::program::{command, stop_options};
 const PROPERTIES: &str = "--property=Id,Names,LoadState,ActiveState,SubState,Result,Persistent,Job,NRestarts,Restart,Type,RemainAfterExit,User,\
     WorkingDirectory,Environment,ExecStartPre,ExecStart,ExecStartPost,ExecStop,ExecStopPost,TimersCalendar,FragmentPath,\
     DropInPaths,Documentation,DefaultDependencies,Triggers,TriggeredBy,Wants,Requires,BindsTo,Upholds,ConsistsOf,BoundBy,\
-    WantedBy,RequiredBy,UpheldBy";
+    WantedBy,RequiredBy,UpheldBy,Before,After,MainPID";
 
 /// Returns the standard output, or else the first line of the error output.
 pub(in crate::agent) async fn systemctl(

@@ -4,6 +4,8 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::path::Path;
 use std::time::{Duration, SystemTime};
 
+use biplane_io::agent::signal_cgroup;
+use rustix::process::Signal;
 use tokio::time::timeout;
 
 use super::members::{self, Member, Role};
@@ -116,7 +118,7 @@ impl Units {
             if new.is_empty() || !members.iter().any(|it| is_permitted(&it.unit.name)) {
                 return Ok(());
             }
-            timers::prepare(&new, &BTreeMap::new())?;
+            timers::prepare(&new, None)?;
             allow(&members::names(&new))?;
         }
         let wanted = members::names(new.iter().filter(|it| it.is_started_by_agent()));
@@ -162,6 +164,12 @@ impl Units {
             return Ok(());
         };
         self.policies.take_over(containers).await?;
+        if let Ok(_no_stop) = self.stopping.try_lock() {
+            let scopes = survey.podman_scopes();
+            if !self.is_permitted() {
+                scopes.iter().for_each(|it| signal_cgroup(it, Signal::KILL));
+            }
+        }
         for container in containers {
             let _reviving = self.reviving.lock().await;
             let Ok(_no_stop) = self.stopping.try_lock() else { return Ok(()) };

@@ -67,17 +67,17 @@ pub(super) fn last_runs(members: &[Member]) -> BTreeMap<String, WallTime> {
     calendars(members).filter(|it| is_persistent(it)).filter_map(last_run).collect()
 }
 
-/// Prepares the timers that are about to start. `carried` has the last runs that the controllers know.
+/// Prepares the timers that are about to start. `carried` has the last runs at the last move. Without it, this host's
+/// own may be out of date, so nothing is made up for.
 pub(super) fn prepare(
     members: &[Member],
-    carried: &BTreeMap<String, WallTime>,
+    carried: Option<&BTreeMap<String, WallTime>>,
 ) -> Result<(), String> {
     let (own, now) = (last_runs(members), SystemTime::now());
     for timer in calendars(members).filter(|it| it.state() == UnitState::Down) {
         let last = carried
-            .get(&timer.name)
             .filter(|_| is_persistent(timer))
-            .map(|it| own.get(&timer.name).map_or(it, |own| own.max(it)));
+            .and_then(|it| it.get(&timer.name).max(own.get(&timer.name)));
         // systemd ignores a time in the future.
         set_last_run(
             timer,

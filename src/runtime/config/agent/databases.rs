@@ -136,6 +136,7 @@ pub(super) fn read(
             let StoreEngine::BuiltIn(EngineSettings::Files(files)) = engine else { continue };
             files.label = format!("{group}-{name}");
             files.units = applications.get(group).map(|it| it.units.clone()).unwrap_or_default();
+            files.members = crate::agent::list_of_units(group);
             files.other_stores.clone_from(&directories);
         }
         let engine = match &all[0].engine {

@@ -8,7 +8,7 @@ use biplane_kernel::lease::{
 use biplane_model::{DatabaseRole, DatabaseState, Epoch, GroupName, ServiceName};
 
 use super::observe;
-use crate::cluster::FILES;
+use crate::cluster::{APPLICATION_START, FILES};
 use crate::database::{Database, Followed, Observation};
 use crate::queue::{MS, Micros, SECOND};
 use crate::world::env::Env;
@@ -20,7 +20,7 @@ const STOP_TIME: Micros = 500 * MS;
 /// Time after which a start of a broken application has failed.
 const FAILS_AFTER: Micros = SECOND;
 const LIMITS: ProcessLimits =
-    ProcessLimits { start: Duration::from_secs(45), stop: Duration::from_secs(10) };
+    ProcessLimits { start: APPLICATION_START, stop: Duration::from_secs(10) };
 const CHECK: CheckRule = CheckRule { every: Duration::from_secs(1), stops: false, fall: 3 };
 
 /// The units on one host. Each fault has the time at which it ends.
