@@ -50,3 +50,26 @@ pub(crate) fn runs_replaced_program(pid: i32) -> bool {
     let former = program.to_str().and_then(|it| it.strip_suffix(" (deleted)"));
     former.is_some_and(|it| Path::new(it).is_file()) && !is_dpkg_running()
 }
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn program_counts_as_replaced_once_another_has_its_name() {
+        let dir = tempfile::tempdir().unwrap();
+        let program = dir.path().join("sleep");
+        // Another test's child could inherit a file that this process writes, which would keep it from running.
+        let install = || std::process::Command::new("cp").arg("/bin/sleep").arg(&program).status();
+        install().unwrap();
+        let mut server = std::process::Command::new(&program).arg("60").spawn().unwrap();
+        let pid = server.id().cast_signed();
+        let at_first = runs_replaced_program(pid);
+        std::fs::remove_file(&program).unwrap();
+        let without_program = runs_replaced_program(pid);
+        install().unwrap();
+        let at_last = runs_replaced_program(pid) || is_dpkg_running();
+        server.kill().and_then(|()| server.wait()).unwrap();
+        assert_eq!([at_first, without_program, at_last], [false, false, true]);
+    }
+}

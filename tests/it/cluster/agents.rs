@@ -217,19 +217,18 @@ fn failover_from_dead_host_waits_for_lease_to_expire() {
 }
 
 #[test]
-fn restarted_agent_first_stops_leftover_service() {
+fn restarted_agent_adopts_the_service() {
     let (world, storage, mut agents) = with_agents();
     let pid = || std::fs::read_to_string(world.file("east.pid")).unwrap_or_default();
     let left = pid();
-    agents[0].kill();
-    storage.wait_for_writes("east");
-    agents[0] = start(&world.file("agent-east.toml"));
-    until(LIMIT, || {
-        let now = pid();
-        if !now.is_empty() && now != left { Ok(()) } else { Err(format!("{now} writes")) }
-    });
-    assert!(!Path::new(&format!("/proc/{}/fd/0", left.trim())).exists(), "both write");
-    storage.wait_for_writes("east");
+    for signal in [Signal::KILL, Signal::TERM] {
+        agents[0].signal(signal);
+        agents[0].ended(LIMIT);
+        agents[0] = start(&world.file("agent-east.toml"));
+        std::thread::sleep(Duration::from_millis(WAIT_MS));
+        storage.wait_for_writes("east");
+        assert_eq!(pid(), left);
+    }
     // The new process holds the lease, and the group still switches normally.
     let (code, output) = world.biplane(&["switch", "shop", "--to", "west"]);
     assert_eq!(code, Some(0), "{output}");
@@ -268,10 +267,8 @@ fn agent_stops_service_without_controllers_and_resumes_with_them() {
     assert_eq!(storage.turns(), ["east"]);
 }
 
-/// An agent must stop a leftover service even if its own startup then fails. Otherwise a service
-/// manager could restart the agent for ever while the service keeps running without a lease.
 #[test]
-fn agent_that_fails_to_start_still_stops_leftover_service() {
+fn service_stops_in_time_although_its_agent_cannot_start() {
     let (world, storage, mut agents) = with_agents();
     agents[0].kill();
     storage.wait_for_writes("east");
@@ -282,8 +279,41 @@ fn agent_that_fails_to_start_still_stops_leftover_service() {
     let ended = ended.unwrap();
     let output = String::from_utf8_lossy(&ended.stderr).into_owned();
     assert!(!ended.status.success() && output.contains("gateway.token"), "{output}");
-    let east = || storage.writes().iter().filter(|(plane, _)| plane == "east").count();
-    let before = east();
-    std::thread::sleep(Duration::from_millis(300));
-    assert_eq!(east(), before, "what it left writes on");
+    let (code, output) = world.biplane(&["switch", "shop", "--to", "west", "--forced", "--yes"]);
+    assert_eq!(code, Some(0), "{output}");
+    storage.wait_for_writes("west");
+    assert_eq!(storage.turns(), ["east", "west"]);
+}
+
+#[test]
+fn failed_fence_keeps_the_other_plane_waiting_until_its_agent_is_removed() {
+    let world = World::steady_of(exclusive);
+    let storage = Storage(world.file("storage"));
+    let files = ["east", "west"].map(|plane| agent_file(&world, plane, &storage));
+    let broken = world.file("broken");
+    let failing = format!("\"test -f {} && exit 1; test -f ", broken.display());
+    let text = std::fs::read_to_string(&files[0]).unwrap().replace("\"test -f ", &failing);
+    std::fs::write(&files[0], text).unwrap();
+    let _agents = files.map(|it| start(&it));
+    storage.wait_for_writes("east");
+    until(LIMIT, || match may_act(&world, "east") {
+        reported if reported["may_act"] == true => Ok(()),
+        reported => Err(reported.to_string()),
+    });
+    std::fs::write(&broken, "").unwrap();
+    world.biplane(&["switch", "shop", "--to", "west", "--no-wait"]);
+    until(LIMIT, || match world.biplane(&["alarms"]) {
+        (_, alarms) if alarms.contains("agent remove") => Ok(()),
+        (_, alarms) => Err(alarms),
+    });
+    std::thread::sleep(Duration::from_millis(WAIT_MS + 1_000));
+    assert_eq!(storage.turns(), ["east"]);
+
+    let pid = std::fs::read_to_string(world.file("east.pid")).unwrap();
+    std::process::Command::new("sh").args(["-c", &format!("kill -9 {pid}")]).status().unwrap();
+    let (code, output) = world.biplane(&["agent", "remove", "agent-east"]);
+    assert_eq!(code, Some(0), "{output}");
+    storage.wait_for_writes("west");
+    assert_eq!(storage.turns(), ["east", "west"]);
+    std::fs::remove_file(broken).unwrap();
 }

@@ -267,3 +267,27 @@ async fn standby_on_a_slow_link_needs_every_commit_but_not_the_padding_of_the_sh
     east.catch_up_with(west).await;
     assert_eq!(east.rows().await, 5);
 }
+
+#[tokio::test]
+#[ignore = "needs PostgreSQL"]
+async fn standby_without_a_library_of_the_primary_is_an_error() {
+    let Lab { east, west, .. } = &Lab::new(Style::Plain).await;
+    west.follow().await;
+    let libraries = east.sql("SELECT setting AS it FROM pg_config WHERE name = 'PKGLIBDIR'").await;
+    std::fs::copy(format!("{libraries}/autoinc.so"), east.home.join("own.so")).unwrap();
+    let path = format!("{}:$libdir", east.home.display());
+    let install = async |site: &Site| {
+        set(site, &[("dynamic_library_path", &path)]);
+        let shown = "SELECT current_setting('dynamic_library_path') AS it";
+        eventually("the setting is read", async || site.sql(shown).await == path).await;
+    };
+    install(east).await;
+    east.sql("CREATE FUNCTION own() RETURNS trigger LANGUAGE c AS 'own', 'autoinc'").await;
+    west.catch_up_with(east).await;
+    eventually("the lack is found", async || {
+        reviewed(west, Severity::Error).await.contains("cannot use the library own")
+    })
+    .await;
+    install(west).await;
+    assert!(!reviewed(west, Severity::Error).await.contains("library"));
+}

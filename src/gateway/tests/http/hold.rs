@@ -34,6 +34,28 @@ async fn running_request_finishes_and_a_new_one_waits_for_the_new_route() {
 }
 
 #[tokio::test]
+async fn streams_and_tunnels_are_closed_only_for_an_application_that_stops() {
+    let Site { world, east: _east, west: _west } = Site::start().await;
+    let (mut client, mut socket) = (world.client().await, world.connect().await);
+    let mut events = Box::pin(client.send("GET /events", "").await.into_body().collect());
+    let request =
+        "GET /socket HTTP/1.1\r\nhost: a\r\nconnection: upgrade\r\nupgrade: websocket\r\n\r\n";
+    socket.write_all(request.as_bytes()).await.unwrap();
+    let mut head = String::new();
+    while !head.ends_with("\r\n\r\n") {
+        head.push(in_time(socket.read_u8()).await.unwrap().into());
+    }
+    world.publish_entry(1, "east", |entry| entry.hold = hold(60_000)).await;
+    assert!(tokio::time::timeout(Duration::from_millis(300), &mut events).await.is_err());
+    assert!(echoes(&mut socket).await);
+
+    let closing = UserHold { id: 8, after_ms: 0, for_ms: 60_000, closes_streams: true };
+    world.publish_entry(2, "east", |entry| entry.hold = Some(closing)).await;
+    assert_eq!(in_time(events).await.unwrap().to_bytes(), "begun");
+    assert!(in_time(socket.read_u8()).await.is_err());
+}
+
+#[tokio::test]
 async fn hold_of_tcp_connections_ends_without_controllers() {
     let east = Server::start("east", None).await;
     let (world, began) = (World::start_with([east.address; 2], |_| {}), Instant::now());

@@ -183,7 +183,12 @@ async fn answer(
     let response = Response::builder().status(status).header("plane", state.name);
     let whole = Full::from(text).map_err(io::Error::other).boxed_unsync();
     let response = match head.uri.path() {
-        "/endless" => {
+        path @ ("/endless" | "/events") => {
+            let response = if path == "/events" {
+                response.header("content-type", "text/event-stream")
+            } else {
+                response
+            };
             let first = futures_util::stream::iter([Ok(Frame::data(Bytes::from("begun")))]);
             response
                 .body(StreamBody::new(first.chain(futures_util::stream::pending())).boxed_unsync())

@@ -58,7 +58,7 @@ fn failing_check_is_reported_and_stops_service_only_if_configured() {
     storage.wait_for_writes("east");
     std::fs::remove_file(&sick).unwrap();
     check_is(&world, Some("well"));
-    agent.signal(Signal::TERM);
+    agent.signal(Signal::INT);
     assert!(agent.ended(LIMIT).success());
 
     std::fs::write(&file, plain).unwrap();
@@ -220,7 +220,7 @@ fn agent_sends_ready_watchdog_and_stopping_notifications() {
 #[test]
 fn switchover_skips_lease_wait_after_clean_agent_shutdown() {
     let (world, storage, mut agents) = with_agents();
-    agents[0].signal(Signal::TERM);
+    agents[0].signal(Signal::INT);
     assert!(agents[0].ended(LIMIT).success());
     storage.assert_no_writes_for(Duration::from_millis(300));
     let (code, output) =
