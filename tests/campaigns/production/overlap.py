@@ -181,6 +181,22 @@ def one_round(deployment: Deployment, witness: Witness, name: str) -> None:
     require(not (both := witness.overlapping()), f"after {name} on {site}, these have run beside the other plane: {both}")
 
 
+def first_start_adopts(deployment: Deployment, witness: Witness) -> None:
+    witness.await_all(deployment.planes()["app"])
+    require(len(runs := {it for it in witness.lines if it.writer == "web"}) == 1, f"the unit that ran was restarted: {runs}")
+    print("ok     the first start adopts what runs")
+
+
+def failed_worker_is_an_alarm(deployment: Deployment, witness: Witness) -> None:
+    site = deployment.planes()["app"]
+    before = {it for it in witness.await_all(site) if it.writer == "web"}
+    deployment.on(site, signal("KILL", "scheduler"))
+    until("the alarm", lambda: any("scheduler.service" in it["text"] for it in deployment.get("/v1/alarms")), seconds=60, every=1)
+    deployment.on(site, "systemctl start scheduler")
+    require(before <= witness.await_all(site), "a failed worker has interrupted the application")
+    print("ok     a failed worker is an alarm")
+
+
 def container_crashes(deployment: Deployment, witness: Witness) -> None:
     """The agent carries out the restart policy that it has taken from Docker."""
     site = deployment.planes()["app"]
@@ -211,8 +227,10 @@ def prove(deployment: Deployment, words: list[str]) -> bool:
         draw = random.Random(words[1])
         names = [it for _ in range(int(words[0])) for it in draw.sample(NAMES, len(NAMES))][: int(words[0])]
     witness = Witness(deployment.dir / "backups/witness")
-    container_crashes(deployment, witness)
-    foreign_container_survives(deployment, witness)
+    for check in [first_start_adopts, failed_worker_is_an_alarm, container_crashes, foreign_container_survives]:
+        check(deployment, witness)
+    once = (deployment.dir / "backups/once").read_text().split()
+    require(once == ["migrate"], f"after one move, these one-shot units have run: {once}")
     for name in names:
         began = time.monotonic()
         one_round(deployment, witness, name)

@@ -13,10 +13,10 @@ catalogue! {
     advice_certify_fence(group) =
         "`biplane explain {group}` names their hosts: get these agents running, or, if the hosts are certainly off, run \
          `biplane switch {group} --certify-fenced PLANE`";
-    advice_repair_target(to, from, group) =
-        "repair {to}, and the switchover continues; or return to {from}: `biplane switch {group} --to {from} --forced`";
     advice_remove_agent(group, host, name) =
         "end all processes of {group} on {host}, or switch that host off, and then run `biplane agent remove {name}`";
+    advice_repair_target(to, from, group) =
+        "repair {to}, and the switchover continues; or return to {from}: `biplane switch {group} --to {from} --forced`";
     agents_not_stopped() =
         "its agents have not confirmed that they stopped, and no timeout ends this wait (on_loss = \"keep\")";
     before_hook_failed(text) = "hook `before` failed: {text}";

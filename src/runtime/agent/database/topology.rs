@@ -95,9 +95,9 @@ mod tests {
                     login = { user = 'biplane', password = { file = 'password' } }";
         let settings = Arc::new(parse_agent(&dir.path().join("agent.toml"), text).unwrap());
         let hooks = Arc::new(HookRunner::unrecorded(Arc::clone(&settings)));
-        let database =
-            Database::open(&settings, settings.groups.keys().next().unwrap(), &hooks, None)
-                .unwrap();
+        let group = settings.groups.keys().next().unwrap();
+        let lease = Arc::new(crate::agent::guard::GuardedLease::new(&settings.data_dir, group));
+        let database = Database::open(&settings, group, &hooks, lease, None).unwrap();
         let entry = json!({
             "epoch": "1.1", "length_ms": 4000, "stop_ms": 1000, "renew_ms": 500,
             "database": {

@@ -12,6 +12,7 @@ use crate::clock::Clock;
 use crate::limits::LOCK_POLL;
 
 #[derive(Debug, PartialEq, Eq)]
+#[expect(clippy::large_enum_variant, reason = "there is one for each group")]
 enum Written {
     Nothing,
     Record(LeaseRecord),

@@ -80,7 +80,7 @@ impl Units {
         } else {
             self.cgroups(&units, None)
         });
-        while !frozen.0.iter().fold(true, |all, it| freeze_cgroup(it, true) && all) {
+        while frozen.0.iter().filter(|it| !freeze_cgroup(it, true)).count() > 0 {
             sleep(POLL / 5).await;
         }
         frozen

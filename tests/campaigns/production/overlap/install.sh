@@ -33,6 +33,9 @@ podman create --name attached $box podman
 podman generate systemd --new --name attached >in-podman.service
 podman rm attached
 
+for name in migrate yearly; do unit $name '[Service]' Type=oneshot "ExecStart=/bin/sh -c 'echo $name >>/mnt/backups/once'"; done
+printf '%s\n' '[Timer]' OnCalendar=yearly Persistent=true >yearly.timer
+
 unit commit '[Service]' User=postgres 'ExecStart=/usr/bin/python3 /mnt/backups/overlap/commit.py' '[Install]' WantedBy=multi-user.target
 systemctl daemon-reload
 systemctl enable --now commit

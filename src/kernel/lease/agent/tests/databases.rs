@@ -60,6 +60,7 @@ impl Host {
             order: None,
         };
         let entry = LeaseEntry {
+            application: None,
             plane: Some(plane(active)),
             epoch: epoch(1),
             fence: None,

@@ -121,7 +121,7 @@ fn dead_agent_is_reported_until_it_returns_or_is_removed() {
         );
         let warnings = plan(&mut trio).warnings;
         assert!(
-            warnings.len() == 1 && warnings[0].contains("may still be running there"),
+            warnings.len() == 1 && warnings[0].contains("stops there when its lease ends"),
             "{warnings:?}"
         );
         trio.run_until("an alarm", |t| alarms(t).len() == 1);
