@@ -146,10 +146,15 @@ impl Running {
         prlimit(Some(Pid::from_child(&self.child)), Resource::Fsize, nothing).unwrap();
     }
 
+    /// Sends a signal and waits for the process to exit, but not for its children.
+    pub(crate) fn end_by(&mut self, signal: Signal) {
+        self.signal(signal);
+        self.child.wait().unwrap();
+    }
+
     /// Sends SIGKILL and waits for the process to exit.
     pub(crate) fn kill(&mut self) {
-        self.signal(Signal::KILL);
-        self.child.wait().unwrap();
+        self.end_by(Signal::KILL);
     }
 }
 

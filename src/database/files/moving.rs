@@ -177,6 +177,7 @@ impl Files {
         let mut size = Size::default();
         let moved =
             self.settings.paths.iter().try_for_each(|it| measure(&it.path, &mut size, &is_small));
+        let moved = moved.and_then(|()| self.check_application_has_left());
         match moved.and_then(|()| self.move_in_with(Use::Stopped, &Tell::nobody())) {
             Ok(text) => tracing::info!("{text}"),
             Err(error) => {

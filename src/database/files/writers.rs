@@ -169,6 +169,16 @@ impl Files {
         check_processes(processes().filter(is_other), directories, Holding::Anything)
     }
 
+    /// An application that ran before its agent may have its files open.
+    pub(super) fn check_application_has_left(&self) -> io::Result<()> {
+        let (is_of_group, paths) = (self.membership(), self.settings.paths.iter());
+        let directories = Vec::from_iter(paths.map(|it| it.path.clone()));
+        check_processes(processes().filter(|it| is_of_group(it)), &directories, Holding::Anything)
+            .map_err(|_| {
+                io::Error::other("the running application uses it, and would have to restart")
+            })
+    }
+
     /// Watches where the group's units write, while this host runs them. Runs until the future is dropped.
     pub(super) async fn keep_watching_writers(&self) {
         if self.settings.units.is_empty() {

@@ -222,8 +222,7 @@ fn restarted_agent_adopts_the_service() {
     let pid = || std::fs::read_to_string(world.file("east.pid")).unwrap_or_default();
     let left = pid();
     for signal in [Signal::KILL, Signal::TERM] {
-        agents[0].signal(signal);
-        agents[0].ended(LIMIT);
+        agents[0].end_by(signal);
         agents[0] = start(&world.file("agent-east.toml"));
         std::thread::sleep(Duration::from_millis(WAIT_MS));
         storage.wait_for_writes("east");
@@ -279,7 +278,7 @@ fn service_stops_in_time_although_its_agent_cannot_start() {
     let ended = ended.unwrap();
     let output = String::from_utf8_lossy(&ended.stderr).into_owned();
     assert!(!ended.status.success() && output.contains("gateway.token"), "{output}");
-    let (code, output) = world.biplane(&["switch", "shop", "--to", "west", "--forced", "--yes"]);
+    let (code, output) = world.biplane(&["switch", "shop", "--to", "west", "--forced"]);
     assert_eq!(code, Some(0), "{output}");
     storage.wait_for_writes("west");
     assert_eq!(storage.turns(), ["east", "west"]);

@@ -51,7 +51,10 @@ const CONNECT: &[Step] = &[
     Page("agents"),
     Run("token create"),
     // The test's namespaces have no systemd, and share the host's cgroups.
-    Replace("/usr/bin/systemctl", "/bin/true"),
+    Replace(
+        "units = [\"db\"]",
+        "activate = ['/bin/true']\nfence = ['/bin/true']\ncheck = ['/bin/true']",
+    ),
     InputOf("controllers =", "sed '1 i kill_hooks_by = \"process-group\"' > agent.toml"),
     Replace("agent agent.toml", "agent agent.toml 2> agent.log & east_agent=$!"),
     Run("config check"),

@@ -227,6 +227,10 @@ fn check(place: &str, snippet: Table) -> Vec<Fault> {
             file["services"].as_table_mut().unwrap().remove(service);
         }
     }
+    // Units replace the hooks of the base file's group.
+    if nested.get("groups").and_then(|it| it.get("db")?.get("units")).is_some() {
+        file["groups"].as_table_mut().unwrap().remove("db");
+    }
     merge(&mut file, nested);
     let (name, text) = (Path::new(kind), file.to_string());
     let faults = match kind {

@@ -1,8 +1,8 @@
 #!/bin/bash
 # Installs the writers on one host. The engines get the settings without which they do not run on an overlay in a namespace.
 cd /etc/systemd/system || exit
-mkdir -p /srv/app /etc/docker /etc/containers
-echo hello >/srv/app/index.html
+mkdir -p /srv/app /srv/pages /etc/docker /etc/containers
+echo hello >/srv/pages/index.html
 echo '{"storage-driver": "vfs", "bridge": "none", "iptables": false, "ip-forward": false, "ip-masq": false}' >/etc/docker/daemon.json
 printf '%s\n' '[storage]' 'driver = "vfs"' 'runroot = "/run/containers/storage"' 'graphroot = "/var/lib/containers/storage"' >/etc/containers/storage.conf
 printf '%s\n' '[containers]' 'default_ulimits = ["nofile=1024:1024", "nproc=1024:1024"]' 'pids_limit = 0' '[engine]' 'runtime = "runc"' >/etc/containers/containers.conf
@@ -15,7 +15,7 @@ unit() {
 write="/bin/busybox sh /mnt/backups/overlap/write.sh $HOSTNAME"
 box="--network host -v /mnt/backups:/mnt/backups localhost/box $write"
 
-unit web '[Unit]' Wants=wanted.service '[Service]' "ExecStart=/bin/sh -c '$write web & exec /bin/busybox httpd -f -p 3000 -h /srv/app'" Restart=always
+unit web '[Unit]' Wants=wanted.service '[Service]' "ExecStart=/bin/sh -c '$write web & exec /bin/busybox httpd -f -p 3000 -h /srv/pages'" Restart=always
 unit wanted '[Service]' "ExecStart=$write wanted" Restart=always '[Install]' WantedBy=multi-user.target
 unit scheduler '[Service]' "ExecStart=/bin/sh -c '$write left-behind & exec sleep infinity'" KillMode=process
 echo NAME=attached >/etc/default/in-docker
