@@ -65,6 +65,7 @@ impl Remedy {
             _ if row.health.values().all(|it| fails(it) && it.sleep.is_none()) => {
                 Self::RepairEither
             }
+            _ if holds.mentions(ReasonKind::ApplicationFailedOnBoth) => Self::RepairEither,
             // Not even a forced switch moves a database that is in maintenance.
             _ if let Some(database) = maintained => {
                 Self::EndMaintenance { database: database.name.clone() }

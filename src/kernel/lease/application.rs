@@ -37,6 +37,9 @@ pub struct UnitFacts {
     pub timers: BTreeMap<String, WallTime>,
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub health: Option<HealthPage>,
+    /// Why the last check has failed.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub broken: Option<String>,
     /// The unit that listens on the health page's port.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub listener: Option<String>,
@@ -53,6 +56,7 @@ impl UnitFacts {
         for units in [&mut self.failed, &mut self.hollow] {
             *units = std::mem::take(units).into_iter().filter(fits).take(UNITS).collect();
         }
+        self.broken.iter_mut().for_each(|it| it.truncate(it.floor_char_boundary(DATABASE_TEXT)));
         self.listener.take_if(|it| !fits(it));
         let timers = std::mem::take(&mut self.timers).into_iter();
         self.timers = timers.filter(|(name, _)| fits(name)).take(UNITS).collect();

@@ -12,6 +12,7 @@ labelled! {
         AdviceList = "advice_list",
         AdviceReadStale = "advice_read_stale",
         ApplicationBroken = "application_broken",
+        ApplicationFailedOnBoth = "application_failed_on_both",
         ApplicationNotStarted = "application_not_started",
         ApprovedAuthor = "approved_author",
         CatchUpTimedOut = "catch_up_timed_out",

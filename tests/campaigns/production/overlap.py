@@ -138,7 +138,7 @@ HARMLESS = {
     "guard-hung-alone": signal("STOP", GUARDS),
     "guard-stopped-alone": f"systemctl stop {GUARDS}",
 }
-NAMES = [*FAULTS, *HARMLESS, "planned"]
+NAMES = [*FAULTS, *HARMLESS, "planned", "stop-given-up"]
 
 
 def install(deployment: Deployment) -> float:
@@ -170,6 +170,8 @@ def one_round(deployment: Deployment, witness: Witness, name: str) -> None:
         # Longer than a lease.
         time.sleep(7)
         require(witness.await_all(site) == before, f"{name} has interrupted the application")
+    elif name == "stop-given-up":
+        stop_is_given_up(deployment, witness)
     elif name == "planned":
         deployment.biplane("switch app")
         witness.await_all(OTHER[site])
@@ -195,6 +197,15 @@ def failed_worker_is_an_alarm(deployment: Deployment, witness: Witness) -> None:
     deployment.on(site, "systemctl start scheduler")
     require(before <= witness.await_all(site), "a failed worker has interrupted the application")
     print("ok     a failed worker is an alarm")
+
+
+def stop_is_given_up(deployment: Deployment, witness: Witness) -> None:
+    site = deployment.planes()["app"]
+    slow = "/run/systemd/system/wanted.service.d"
+    deployment.on(site, f"mkdir -p {slow}; printf '[Service]\\nExecStop=/bin/sleep 900\\nTimeoutStopSec=900\\n' > {slow}/slow.conf; systemctl daemon-reload")
+    require("wanted.service did not stop" in " ".join(deployment.biplane("switch app", code=1).split()), "the unit is not named")
+    witness.await_all(site)
+    deployment.on(site, f"rm -r {slow}; systemctl daemon-reload")
 
 
 def container_crashes(deployment: Deployment, witness: Witness) -> None:

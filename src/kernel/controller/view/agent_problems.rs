@@ -228,6 +228,9 @@ fn describe(
     let active = ledger.tenure(group).and_then(|lease| lease.active());
     let stands_by = known.acts.is_none() && active.is_some_and(|(plane, _)| *plane != holder.plane);
     match ledger.database(group) {
+        _ if let (AgentProblem::Failing, why @ Some(_)) = (trouble, ledger.failed_check(group)) => {
+            reasons::application_broken(group, &holder.plane, &why)
+        }
         None if stands_by && matches!(trouble, AgentProblem::Silent(_)) => {
             reasons::standby_agent_silent(name, host, group, &holder.plane)
         }

@@ -4,6 +4,7 @@
 //! The next process inherits the end of the lease, on the same host's clock. Its registration names
 //! its predecessor, so every fence waits for it instead.
 
+use std::num::NonZeroU32;
 use std::time::Duration;
 
 use biplane_model::{Epoch, GroupName, MaxLoss, Moment};
@@ -35,6 +36,9 @@ pub struct LeaseRecord {
     /// Whether a service without a database has started, and is not being stopped.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     has_started: bool,
+    /// The number of checks in a row that have failed, up to the number that counts.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    check_failures: Option<NonZeroU32>,
 }
 
 impl LeaseRecord {
@@ -82,6 +86,9 @@ impl Agent {
             stopped_by: held.hold.ends().unwrap_or_default(),
             has_processes: held.processes.is_some() && held.has_started(),
             has_started: runs && held.server.is_none(),
+            check_failures: held.check.and_then(|rule| {
+                NonZeroU32::new(held.check_failures.max(held.inherited_failures).min(rule.fall))
+            }),
         })
     }
 
@@ -105,6 +112,7 @@ impl AgentGroup {
         }
         self.hold.adopt(record.epoch, record.ends, record.stop);
         (self.cleared, self.inherits_processes) = (true, record.has_processes);
+        self.inherited_failures = record.check_failures.map_or(0, NonZeroU32::get);
         true
     }
 

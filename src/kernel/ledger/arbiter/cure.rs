@@ -67,7 +67,7 @@ impl Ledger {
         {
             return Some(Cure::EndMaintenance(database.name.clone()));
         }
-        if !facts.target.good() {
+        if !facts.target.good() || facts.failure_on_both.is_some() {
             return None;
         }
         // With a single hold out of the way, the failover keeps all its checks.

@@ -24,6 +24,11 @@ impl Ledger {
         self.tenure(group).into_iter().flat_map(|lease| lease.processes())
     }
 
+    /// Returns why the last check of a group's units has failed.
+    pub(crate) fn failed_check(&self, group: &GroupName) -> Option<&str> {
+        self.processes(group).find_map(|it| it.units.broken.as_deref())
+    }
+
     /// Returns the cause of a failover if that is the application. Observers know only that its store's agent is not ready.
     pub(crate) fn broken_application(&self, group: &GroupName) -> Option<Reason> {
         self.database(group)?;
@@ -31,11 +36,10 @@ impl Ledger {
             Some(report) => Some(reasons::application_broken(group, &report.plane, &report.error)),
             None => {
                 let plane = self.tenure(group)?.with_broken_processes()?;
-                Some(reasons::application_broken(
-                    group,
-                    plane,
-                    &Some("its agent's check fails, and that agent's log says how"),
-                ))
+                let why = self
+                    .failed_check(group)
+                    .unwrap_or("its agent's check fails, and that agent's log says how");
+                Some(reasons::application_broken(group, plane, &Some(why)))
             }
         }
     }

@@ -158,7 +158,19 @@ impl Units {
                 }
                 None => awaited_unit(&members),
             };
-            let Some(awaited) = awaited else {
+            // A unit whose stop was given up starts only when that has ended.
+            let elsewhere = List::Elsewhere.read(&self.group);
+            let is_late = |it: &&Member| {
+                it.unit.state() == UnitState::Deactivating
+                    && stopping.contains(&it.unit.name)
+                    && !elsewhere.contains(&it.unit.name)
+            };
+            let late = members::names(members.iter().filter(is_late));
+            let still_stops = late
+                .first()
+                .filter(|_| began.elapsed() < 2 * LATE_STOP)
+                .map(|it| format!("{it} has not stopped"));
+            let Some(awaited) = awaited.or(still_stops) else {
                 self.on_started();
                 self.note_listener(&members).await;
                 return Ok(());
@@ -169,11 +181,6 @@ impl Units {
                 return Err(why);
             }
             if began.elapsed() > LATE_STOP {
-                let late = members.iter().filter(|it| {
-                    it.unit.state() == UnitState::Deactivating && stopping.contains(&it.unit.name)
-                });
-                let elsewhere = List::Elsewhere.read(&self.group);
-                let late = members::names(late.filter(|it| !elsewhere.contains(&it.unit.name)));
                 cgroups_of(&late).iter().for_each(|it| signal_cgroup(it, Signal::KILL));
             }
             *locked(progress) = awaited;
@@ -224,6 +231,12 @@ impl Units {
 
     /// Fails if the application is broken. With `health`, only that page decides.
     pub(in crate::agent) async fn check(&self) -> Result<(), String> {
+        let verdict = self.judge().await;
+        locked(&self.state).facts.broken = verdict.clone().err();
+        verdict
+    }
+
+    async fn judge(&self) -> Result<(), String> {
         let verdict = match &self.health {
             Some(health) => Some(self.check_page(health).await),
             None => None,

@@ -55,7 +55,7 @@ impl Units {
         let units = self.known_units();
         let mut state = locked(&self.state);
         let was_taken = std::mem::replace(&mut state.is_taken, true);
-        state.has_started = false;
+        (state.has_started, state.facts.broken) = (false, None);
         forbid(&units)?;
         if !was_taken {
             self.wake.notify_one();
@@ -72,7 +72,10 @@ impl Units {
         order.extend(Vec::from_iter(units.iter().filter(|it| !order.contains(it)).cloned()));
         *locked(progress) = "the units did not stop in time".to_owned();
         // It also fails for a unit that does not exist, so the proof decides.
-        let _ = systemctl(&["stop"], order).await;
+        tokio::select! {
+            _ = systemctl(&["stop"], order) => {}
+            () = self.keep_naming_late_unit(progress) => {}
+        }
         self.note_timers();
         cgroups.iter().for_each(|it| signal_cgroup(it, Signal::TERM));
         let began = Instant::now();
@@ -80,6 +83,18 @@ impl Units {
             sleep(POLL / 5).await;
         }
         self.kill(progress).await
+    }
+
+    async fn keep_naming_late_unit(&self, progress: &Mutex<String>) {
+        let members = locked(&self.state).members.clone();
+        loop {
+            sleep(Duration::from_secs(1)).await;
+            let members = members::refresh(&members).await.unwrap_or_default();
+            if let Some(late) = members.iter().find(|it| it.unit.state() == UnitState::Deactivating)
+            {
+                *locked(progress) = format!("{} did not stop in time", late.unit.name);
+            }
+        }
     }
 
     /// Kills the group's processes, and returns when none is left. `progress` gets what it is waiting for.

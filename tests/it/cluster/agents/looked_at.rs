@@ -218,6 +218,27 @@ fn agent_sends_ready_watchdog_and_stopping_notifications() {
 }
 
 #[test]
+fn failing_check_still_fails_after_a_restart_of_the_agent() {
+    let world = World::steady_of(exclusive);
+    let storage = Storage(world.file("storage"));
+    let file = agent_file(&world, "east", &storage);
+    amend(
+        &world,
+        "east",
+        "",
+        "check = [\"/bin/false\"]\ncheck_interval = \"1s\"\ncheck_failures = 4",
+    );
+    let mut agent = start(&file);
+    storage.wait_for_writes("east");
+    check_is(&world, Some("failing"));
+    agent.kill();
+    let mut agent = start(&file);
+    agent.wait_for_line("the agent has started", LIMIT);
+    agent.wait_for_line("the hook failed", LIMIT);
+    assert_eq!(status(&world, "east")["groups"][0]["check"], "failing");
+}
+
+#[test]
 fn switchover_skips_lease_wait_after_clean_agent_shutdown() {
     let (world, storage, mut agents) = with_agents();
     agents[0].signal(Signal::INT);
