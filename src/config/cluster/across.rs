@@ -228,7 +228,7 @@ fn device_words(cluster: &Cluster, group: &GroupName, exclusive: &Exclusive) -> 
 fn enforcement_warning(name: &GroupName, exclusive: &Exclusive) -> Option<String> {
     let weak = match exclusive.enforcement {
         Enforcement::Cooperative => Some(
-            "cooperative: if an agent hangs, its service keeps running after the lease has ended",
+            "cooperative: a host that was paused as a whole runs its service after the lease has ended",
         ),
         Enforcement::Bounded => Some(
             "bounded: after its lease, a gateway may still deliver data that it had read before",

@@ -74,9 +74,6 @@ pub(super) struct AgentGroup {
     pub(super) check_at: Moment,
     /// The number of `check` hooks in a row that have failed.
     pub(super) check_failures: u32,
-    /// That number in the agent's last process. A restart must not make a broken service look well.
-    #[serde(default)]
-    pub(super) inherited_failures: u32,
     /// The result of the last `check` hook.
     pub(super) is_well: Option<bool>,
     /// Whether a watchdog covers the service while it runs.
@@ -136,7 +133,6 @@ impl AgentGroup {
             check: None,
             check_at: Moment::ZERO,
             check_failures: 0,
-            inherited_failures: 0,
             is_well: None,
             watched: false,
             server: None,
@@ -421,10 +417,6 @@ impl AgentGroup {
             && self.has_started()
         {
             (self.acts, self.unwell) = (Some(epoch), None);
-            if let Some(earlier) = std::mem::take(&mut self.inherited_failures).checked_sub(1) {
-                self.check_failures = earlier;
-                self.on_check_result(epoch, false);
-            }
         }
     }
 

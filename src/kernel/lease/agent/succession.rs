@@ -86,9 +86,9 @@ impl Agent {
             stopped_by: held.hold.ends().unwrap_or_default(),
             has_processes: held.processes.is_some() && held.has_started(),
             has_started: runs && held.server.is_none(),
-            check_failures: held.check.and_then(|rule| {
-                NonZeroU32::new(held.check_failures.max(held.inherited_failures).min(rule.fall))
-            }),
+            check_failures: held
+                .check
+                .and_then(|rule| NonZeroU32::new(held.check_failures.min(rule.fall))),
         })
     }
 
@@ -112,7 +112,8 @@ impl AgentGroup {
         }
         self.hold.adopt(record.epoch, record.ends, record.stop);
         (self.cleared, self.inherits_processes) = (true, record.has_processes);
-        self.inherited_failures = record.check_failures.map_or(0, NonZeroU32::get);
+        // A restart must not make a broken service look well.
+        self.check_failures = record.check_failures.map_or(0, NonZeroU32::get);
         true
     }
 

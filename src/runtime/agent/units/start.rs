@@ -20,6 +20,8 @@ use crate::reload::off_thread;
 
 /// The number of restarts by systemd after which a start has failed, so that users need not wait for `start_timeout`.
 const RESTARTS_IN_START: u32 = 3;
+/// Time for which the first check of a new process waits for the lease table.
+const FIRST_TABLE: Duration = Duration::from_secs(1);
 /// A page that answers with errors for this long is taken to need a unit that has failed.
 const ERRING_IN_START: Duration = Duration::from_secs(3);
 /// Time for which users wait for a unit whose stop was given up, before it is killed.
@@ -263,6 +265,10 @@ impl Units {
 
     async fn check_page(&self, health: &Health) -> Result<(), String> {
         // Without the lease table, the public name is unknown.
+        let began = Instant::now();
+        while locked(&self.state).entry.is_none() && began.elapsed() < FIRST_TABLE {
+            sleep(POLL).await;
+        }
         let Some(entry) = locked(&self.state).entry.clone() else { return Ok(()) };
         let name = entry.as_ref().and_then(|it| it.public_name.as_ref());
         let (page, verdict) = match health.ask(name).await {

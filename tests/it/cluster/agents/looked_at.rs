@@ -234,7 +234,9 @@ fn failing_check_still_fails_after_a_restart_of_the_agent() {
     agent.kill();
     let mut agent = start(&file);
     agent.wait_for_line("the agent has started", LIMIT);
-    agent.wait_for_line("the hook failed", LIMIT);
+    for _ in 0..2 {
+        agent.wait_for_line("the hook failed", LIMIT);
+    }
     assert_eq!(status(&world, "east")["groups"][0]["check"], "failing");
 }
 
