@@ -203,7 +203,7 @@ def stop_is_given_up(deployment: Deployment, witness: Witness) -> None:
     site = deployment.planes()["app"]
     slow = "/run/systemd/system/wanted.service.d"
     deployment.on(site, f"mkdir -p {slow}; printf '[Service]\\nExecStop=/bin/sleep 900\\nTimeoutStopSec=900\\n' > {slow}/slow.conf; systemctl daemon-reload")
-    require("wanted.service did not stop" in " ".join(deployment.biplane("switch app", code=1).split()), "the unit is not named")
+    require("wanted.service did not stop" in " ".join(deployment.biplane("switch app 2>&1", code=1).split()), "the unit is not named")
     witness.await_all(site)
     deployment.on(site, f"rm -r {slow}; systemctl daemon-reload")
 
