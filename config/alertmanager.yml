@@ -12,7 +12,8 @@ route:
     - matchers: [alertname="BiplaneAlive"]
       receiver: heartbeat
       group_interval: 1m
-      repeat_interval: 1m
+      # Below `group_interval`, or every second turn is left out.
+      repeat_interval: 50s
 receivers:
   - name: pager
   - name: tickets

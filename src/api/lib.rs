@@ -127,6 +127,9 @@ pub use watch::RouteChange;
 /// the reason for rejection.
 pub type CheckToken = Arc<dyn Fn(&str, WallTime) -> Result<Principal, TokenError> + Send + Sync>;
 
+/// Returns whether this node's configuration file has a token with a name.
+pub type HasToken = Arc<dyn Fn(&biplane_model::PrincipalName) -> bool + Send + Sync>;
+
 /// Hashes a token into the form that the replicated log stores.
 pub type HashToken = fn(&str) -> String;
 
@@ -144,6 +147,7 @@ pub struct ApiSettings {
     pub company_tls: Option<Current<CompanyTls>>,
     /// Authenticates the tokens in this node's configuration file. Must compare in constant time.
     pub check_token: CheckToken,
+    pub has_token: HasToken,
     pub hash_token: HashToken,
     /// Authenticates client certificates.
     pub check_certificate: CheckCertificate,
@@ -170,6 +174,7 @@ impl fmt::Debug for ApiSettings {
 struct ApiState {
     backend: Arc<dyn Backend>,
     check_token: CheckToken,
+    has_token: HasToken,
     hash_token: HashToken,
     sso: Option<Arc<SingleSignOn>>,
     login_limiter: login_rate::LoginLimiter,
@@ -196,6 +201,7 @@ impl ApiState {
             hub: watch::Hub::start(Arc::clone(&backend), limits, shutdown),
             backend,
             check_token: Arc::clone(&settings.check_token),
+            has_token: Arc::clone(&settings.has_token),
             hash_token: settings.hash_token,
             sso: settings.sso.clone(),
             login_limiter: login_rate::LoginLimiter::new(limits.failed_logins),

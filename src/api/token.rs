@@ -7,7 +7,7 @@ use axum::extract::State;
 use axum::response::Response;
 use biplane_kernel::controller::Action;
 use biplane_kernel::ledger::{Attribution, TokenChange, TokenState};
-use biplane_model::{AccessRole, GroupName, PrincipalName, TeamName, WallTime};
+use biplane_model::{AccessRole, GroupName, PersonId, PrincipalName, TeamName, WallTime};
 use serde::{Deserialize, Serialize};
 
 use super::ApiState;
@@ -16,7 +16,7 @@ use super::command::command;
 use super::extract::{Named, Payload};
 use super::limits::BODY_BYTES;
 use super::problem::{Problem, ProblemKind};
-use super::read::{ReadState, no_such};
+use super::read::{ReadState, no_such, no_such_of};
 
 /// One token, as `GET /v1/tokens` shows it.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -104,8 +104,27 @@ pub(super) async fn create(
 pub(super) async fn revoke(
     State(state): State<Arc<ApiState>>,
     principal: Caller,
+    seen: ReadState,
     Named(name): Named,
 ) -> Result<Response, Problem> {
-    let name = PrincipalName::new(&name).map_err(|_| no_such("token", &name, "/v1/tokens"))?;
+    let stored = seen.view().ledger.tokens();
+    let is_known = |it: &PrincipalName| {
+        stored.contains_key(it) || (state.has_token)(it) || PersonId::in_name(it.as_str()).is_some()
+    };
+    let Some(name) = PrincipalName::new(&name).ok().filter(is_known) else {
+        let problem = no_such_of("token", &name, "/v1/tokens", stored.keys().map(PrincipalName::as_str));
+        let next = format!("{}. For a client certificate, run `biplane token revoke NAME --certificate`", problem.next);
+        return Err(Problem { next, ..problem });
+    };
+    command(&state, &principal, Action::Token { name, change: TokenChange::Revoke {} }).await
+}
+
+/// `DELETE /v1/certificates/{name}`. The cluster has no list of client certificates, so any name is accepted.
+pub(super) async fn revoke_certificates(
+    State(state): State<Arc<ApiState>>,
+    principal: Caller,
+    Named(name): Named,
+) -> Result<Response, Problem> {
+    let name = PrincipalName::new(&name).map_err(|_| no_such("name", &name, "/v1/tokens"))?;
     command(&state, &principal, Action::Token { name, change: TokenChange::Revoke {} }).await
 }

@@ -45,6 +45,9 @@ pub enum TokenCommand {
         /// Name of the token, or of a login as `biplane events` shows it
         #[arg(value_parser = PrincipalName::new)]
         name: PrincipalName,
+        /// The name is that of a client certificate. The cluster has no list of those, so it cannot check the spelling
+        #[arg(long)]
+        certificate: bool,
     },
 }
 
@@ -88,10 +91,9 @@ pub(super) fn run(command: TokenCommand, context: &Context) -> Result<Exit, Fail
                 block_on(reach.client.get_json("/v1/tokens"))??;
             output(context.shared.json, &tokens, || listed(&tokens))?;
         }
-        TokenCommand::Revoke { name } => {
-            let tokens: BTreeMap<PrincipalName, TokenShown> =
-                block_on(reach.client.get_json("/v1/tokens"))??;
-            block_on(reach.client.delete(&format!("/v1/tokens/{name}")))?.map_err(unsettled)?;
+        TokenCommand::Revoke { name, certificate } => {
+            let list = if certificate { "certificates" } else { "tokens" };
+            block_on(reach.client.delete(&format!("/v1/{list}/{name}")))?.map_err(unsettled)?;
             if context.shared.json {
                 print_json(&serde_json::json!({ "revoked": name }))?;
             } else if PersonId::in_name(name.as_str()).is_some() {
@@ -105,12 +107,6 @@ pub(super) fn run(command: TokenCommand, context: &Context) -> Result<Exit, Fail
                 print(&format!(
                     "{name} is revoked: the cluster no longer accepts tokens and certificates with this name\n"
                 ));
-                if !tokens.contains_key(&name) {
-                    eprint_line(
-                        "biplane: the cluster stored no token of that name. Check the spelling, unless it belongs to a \
-                         certificate or to a controller's `tokens` file",
-                    );
-                }
             }
         }
     }

@@ -11,7 +11,7 @@ use biplane_model::legible::one_line;
 use crate::origins::{Origin, Origins};
 
 /// Maximum number of configuration errors that are printed. Further ones are only counted.
-const SHOWN: usize = 200;
+pub(super) const SHOWN: usize = 200;
 /// Maximum number of characters of a source line in a configuration error. A longer line is cut to
 /// the part around the error.
 const EXCERPT: usize = 160;

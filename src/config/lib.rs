@@ -16,6 +16,7 @@ mod origins;
 mod place;
 pub mod reader;
 pub mod renamed;
+mod size;
 mod syntax;
 pub mod taken;
 mod text;

@@ -13,7 +13,7 @@ use toml::Spanned;
 use toml::de::{DeTable, DeValue};
 
 use super::duration::duration;
-use super::fault::{Fault, Faults};
+use super::fault::{Fault, Faults, SHOWN};
 use super::limits::{NumberLimit, TimeLimit, words};
 use super::origins::Origins;
 use super::renamed::RenamedKey;
@@ -148,6 +148,11 @@ impl<'a> Section<'a> {
     pub fn fault(&self, place: &Range<usize>, key: &str, what: String, write: &str) {
         let path = if key.is_empty() { self.path.clone() } else { self.path_of(key) };
         self.reader.fault(place.clone(), path, what, write.to_owned());
+    }
+
+    /// Returns the name that may have been meant. The search is slow, and is left out for errors that are not shown.
+    pub(crate) fn nearest<'w>(&self, word: &str, known: impl IntoIterator<Item = &'w str>) -> Option<&'w str> {
+        if self.reader.faults.borrow().len() >= SHOWN { None } else { nearest(word, known) }
     }
 
     /// Records a key that has no effect here. Released versions accepted it, so a controller does
@@ -486,7 +491,7 @@ impl<'a> Section<'a> {
                 self.fault(&key.span(), name, what, &format!("write only `{}`", renamed.name));
                 continue;
             }
-            let write = match nearest(name, known.iter().copied()) {
+            let write = match self.nearest(name, known.iter().copied()) {
                 Some(near) => format!("did you mean `{near}`?"),
                 None => {
                     let list: Vec<&str> = known.iter().copied().collect();

@@ -8,6 +8,12 @@ use toml::Spanned;
 use toml::de::{DeTable, Error};
 
 use super::fault::Fault;
+use super::size::measure;
+
+/// A text with more tokens is parsed only up to its first error, because the parser keeps each one.
+const RECOVERED_TOKENS: usize = 250_000;
+/// The part of a line that is searched for the cause of an error.
+const SEARCHED_BYTES: usize = 200;
 
 /// Prefix of the parser's message for a duplicate key. The first definition is kept.
 const TWICE: &str = "duplicate key";
@@ -17,10 +23,22 @@ const BARE: &str = "string values must be quoted";
 /// kept.
 const EXTENDS: &str = "cannot extend value";
 
+fn tables_and_errors(text: &str) -> Result<(Spanned<DeTable<'_>>, Vec<Error>), Fault> {
+    if measure(text)? <= RECOVERED_TOKENS {
+        return Ok(DeTable::parse_recoverable(text));
+    }
+    Ok((DeTable::parse(text).map_err(|error| of_error(text, &error))?, Vec::new()))
+}
+
+/// Returns what can be read of a text that may have errors.
+pub(super) fn readable(text: &str) -> DeTable<'_> {
+    tables_and_errors(text).map(|(table, _)| table.into_inner()).unwrap_or_default()
+}
+
 /// Parses `text` and passes each error to `note`. Returns `None` after an unrecoverable syntax
 /// error.
 pub(super) fn parse(text: &str, mut note: impl FnMut(Fault)) -> Option<Spanned<DeTable<'_>>> {
-    let (table, errors) = DeTable::parse_recoverable(text);
+    let (table, errors) = tables_and_errors(text).map_err(&mut note).ok()?;
     let local =
         |error: &&Error| [TWICE, BARE, EXTENDS].iter().any(|m| error.message().starts_with(m));
     // Report only the first unrecoverable error, because the parser's later messages are
@@ -43,7 +61,7 @@ fn of_error(text: &str, error: &Error) -> Fault {
     let there = text.get(place.clone()).unwrap_or_default();
     let message = error.message().trim().replace('\n', ", ");
     let at = text.get(place.start..).unwrap_or_default();
-    let strange = at.lines().next().and_then(looks_like_a_space);
+    let strange = at[..at.floor_char_boundary(SEARCHED_BYTES)].lines().next().and_then(looks_like_a_space);
     let broken = !message.starts_with(TWICE) && !message.starts_with(EXTENDS);
     if let Some(strange) = strange.filter(|_| broken) {
         let code = u32::from(strange);

@@ -448,12 +448,13 @@ async fn start_api(
     stop: CancellationToken,
 ) -> Result<Option<Api>, NodeError> {
     let Some(address) = parts.api_listen else { return Ok(None) };
-    let tokens = parts.secrets.tokens.clone();
+    let (tokens, named) = (parts.secrets.tokens.clone(), parts.secrets.tokens.clone());
     let settings = ApiSettings {
         listen: address,
         tls: Some(parts.certificates.api.clone()),
         company_tls: parts.console.as_ref().map(|console| console.tls.clone()),
         check_token: Arc::new(move |token, now| tokens.get().check(token, now)),
+        has_token: Arc::new(move |name| named.get().has(name)),
         hash_token: token_hash,
         check_certificate: check_certificate_against_log(
             Arc::clone(&parts.check_certificate),

@@ -14,6 +14,7 @@ pub(super) fn settled_by(path: &str) -> String {
         ["v1", "groups", group, "switch"] => format!("/v1/groups/{group}"),
         ["v1", "asks", ask, _] => format!("/v1/asks/{ask}"),
         ["v1", list @ ("config" | "tokens" | "alarms"), ..] => format!("/v1/{list}"),
+        ["v1", "certificates", _] => "/v1/tokens".to_owned(),
         _ => "/v1/status".to_owned(),
     }
 }

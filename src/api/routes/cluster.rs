@@ -272,6 +272,10 @@ pub(super) fn settings() -> Vec<Route> {
             .about("Revoke a token, and every other credential of that name. For the name of a single sign-on login, end the person's logins so far")
             .done()
             .problems(COMMAND),
+        delete("/v1/certificates/{name}", ADMIN, token::revoke_certificates)
+            .about("Revoke the client certificates with a name, and every other credential of that name")
+            .done()
+            .problems(COMMAND),
         get("/v1/backup", ADMIN, lifecycle::backup)
             .about("A backup of the cluster's state, with the hashes of its tokens")
             .answers(200, "The backup file, as application/octet-stream."),

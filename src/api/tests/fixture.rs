@@ -526,6 +526,7 @@ pub(in super::super) fn settings(
             Current::new(ApiTls { chain: Arc::default(), server, trust: Trust::default() })
         }),
         check_token: Arc::new(check_token),
+        has_token: Arc::new(|name| name.as_str() == "admin"),
         hash_token: str::to_owned,
         check_certificate: Arc::new(|_| None),
         sso: None,

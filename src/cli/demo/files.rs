@@ -15,7 +15,7 @@ use super::ports::{Block, HTTP_GATEWAYS, NODES, PLANES, SERVICES};
 use super::story::GROUP;
 use crate::exit::Failure;
 use crate::setup::init::{
-    GATEWAY_ADMIN, InitOptions, NewMember, Writer, entropy_needed, init_with_tokens,
+    GATEWAY_ADMIN, InitOptions, NewMember, SharedGateway, Writer, entropy_needed, init_with_tokens,
 };
 use crate::setup::new_cluster::entropy;
 use crate::token::{day_of, in_days};
@@ -108,7 +108,7 @@ pub(super) fn write_cluster(
     let tokens =
         HTTP_GATEWAYS.map(|number| (format!("gateway-{number}"), new_token(Clock.entropy())));
     let lines = tokens.iter().map(|(name, (_, hash))| format!("{name} gateway {hash}\n"));
-    init_with_tokens(&options, &lines.collect::<String>())
+    init_with_tokens(&options, &lines.collect::<String>(), SharedGateway::Token)
         .map_err(|error| bad(error.to_string()))?;
     for (name, (token, _)) in tokens {
         let written =

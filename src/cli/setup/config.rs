@@ -75,7 +75,7 @@ pub struct ApplyArgs {
     /// Reason, stored with the configuration
     #[arg(long, value_name = "TEXT", default_value = "")]
     reason: String,
-    /// Do not ask for a confirmation at a terminal
+    /// Confirm removals and doubtful changes in advance
     #[arg(long, short)]
     yes: bool,
     #[command(flatten)]
@@ -249,7 +249,7 @@ async fn apply_to(
     }
     if no_removals && !refused.removals.is_empty() {
         let listed = shown && plan.removals.as_ref() == Some(&refused.removals);
-        return Err(refused_removals(&refused, listed));
+        return Err(refused_removals("--no-removals", &refused, listed));
     }
     if no_removals && !doubts.faults.is_empty() {
         return Err(Failure::failed(
@@ -262,6 +262,10 @@ async fn apply_to(
     }
     let risky = !refused.removals.is_empty() || doubts != Doubts::default();
     let attended = stdin().is_terminal() && stderr().is_terminal();
+    if !attended && !args.yes && !refused.removals.is_empty() {
+        let listed = shown && plan.removals.as_ref() == Some(&refused.removals);
+        return Err(refused_removals("without a terminal or --yes, this command", &refused, listed));
+    }
     // Ask even if the plan names an obstacle, because that may pass before the real request.
     if risky && attended && !args.yes {
         if json || !stdout().is_terminal() {
@@ -285,7 +289,7 @@ const START_FROM_ACTIVE: &str =
 const ARGUMENTS_SHOWN: usize = 10;
 
 /// Returns the error of `--no-removals`. It names the removals unless the plan has `listed` them.
-fn refused_removals(refused: &Unallowed, listed: bool) -> Failure {
+fn refused_removals(who: &str, refused: &Unallowed, listed: bool) -> Failure {
     let Unallowed { removals, arguments } = refused;
     let list = if listed {
         " what is listed above".to_owned()
@@ -300,7 +304,7 @@ fn refused_removals(refused: &Unallowed, listed: bool) -> Failure {
     } else {
         format!("{START_FROM_ACTIVE}.\n  If you mean it, add:{flags}")
     };
-    Failure::failed(format!("--no-removals refuses a configuration that ends{list}"), next)
+    Failure::failed(format!("{who} refuses a configuration that ends{list}"), next)
 }
 
 /// Maximum number of lines that are named beside the reason for refusing a configuration.

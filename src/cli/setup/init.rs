@@ -113,13 +113,21 @@ pub const fn entropy_needed(controllers: usize) -> usize {
 /// Creates the directory. Checks the cluster file first, so that an invalid one leaves no files
 /// behind.
 pub fn init(options: &InitOptions) -> Result<InitReport, InitError> {
-    init_with_tokens(options, "")
+    init_with_tokens(options, "", SharedGateway::Token)
+}
+
+/// Whether there is a token for any gateway. A layout that gives each its own has none.
+#[derive(Clone, Copy, Debug)]
+pub(crate) enum SharedGateway {
+    Token,
+    None,
 }
 
 /// Like [`init`], with `more_tokens` as further lines of each token file.
 pub(crate) fn init_with_tokens(
     options: &InitOptions,
     more_tokens: &str,
+    gateway: SharedGateway,
 ) -> Result<InitReport, InitError> {
     assert!(options.entropy.len() >= entropy_needed(options.members.len()), "enough entropy");
     let text = options.cluster_toml.clone().unwrap_or_else(|| template(options));
@@ -132,10 +140,13 @@ pub(crate) fn init_with_tokens(
     writer.public("ca.crt", &authority.issued.certificate)?;
     writer.secret("ca.key", &authority.issued.key)?;
     let admin = write_token(&writer, "token", &options.entropy[..32])?;
-    let gateway = write_token(&writer, "gateway.token", &options.entropy[32..64])?;
+    let gateway = match gateway {
+        SharedGateway::Token => format!("gateway gateway {}\n", write_token(&writer, "gateway.token", &options.entropy[32..64])?),
+        SharedGateway::None => String::new(),
+    };
     let tokens = format!(
         "# NAME ROLE SHA256 [groups=A,B] [until=YYYY-MM-DD]; `biplane token create` creates more, without this file\n\
-         admin admin {admin}\ngateway gateway {gateway}\n{more_tokens}"
+         admin admin {admin}\n{gateway}{more_tokens}"
     );
     let (births, _) = options.entropy[64..].as_chunks::<16>();
     for (controller, birth) in options.members.iter().zip(births) {

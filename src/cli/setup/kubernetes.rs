@@ -15,7 +15,7 @@ use biplane_net::identity::new_token;
 use biplane_runtime::clock::Clock;
 
 use super::init::{
-    InitError, InitOptions, InitReport, NewMember, Writer, init_with_tokens, template_head,
+    InitError, InitOptions, InitReport, NewMember, SharedGateway, Writer, init_with_tokens, template_head,
 };
 
 /// The name of the Helm release in the printed commands, and so in the addresses of a trial.
@@ -99,7 +99,7 @@ impl Kubernetes {
             options.cluster_toml = Some(self.trial_cluster(&options));
         }
         let tokens = JobTokens::new("");
-        let mut report = init_with_tokens(&options, &tokens.lines)?;
+        let mut report = init_with_tokens(&options, &tokens.lines, SharedGateway::Token)?;
 
         let writer = Writer { dir: &options.dir };
         let cluster = parse_cluster("cluster.toml", &read(&writer, "cluster.toml")?)

@@ -17,7 +17,7 @@ use biplane_runtime::clock::Clock;
 use biplane_runtime::config::parse_agent;
 
 use super::init::{InitError, InitOptions, InitReport, NewMember, Writer};
-use super::init::{controller_tables, init_with_tokens};
+use super::init::{SharedGateway, controller_tables, init_with_tokens};
 use crate::setup::controller_file;
 use application::Application;
 
@@ -166,7 +166,7 @@ impl PublicSite {
                     .map(|pem| (format!("{name}/acme.key"), pem.trim_end().to_owned())),
             );
         }
-        let report = init_with_tokens(&options, &tokens)?;
+        let report = init_with_tokens(&options, &tokens, SharedGateway::None)?;
         let writer = Writer { dir: &options.dir };
         for (file, secret) in secrets {
             writer.secret(&file, &format!("{secret}\n"))?;

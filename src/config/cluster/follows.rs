@@ -112,7 +112,7 @@ fn find_group(
     let found = named.or_else(of_database).cloned();
     if found.is_none() {
         let what = format!("there is no group or database `{}`", text.value);
-        section.fault(&text.place, key, what, &groups.instead(&text.value, "groups"));
+        section.fault(&text.place, key, what, &groups.instead(section, &text.value, "groups"));
     }
     found
 }

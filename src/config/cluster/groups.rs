@@ -233,7 +233,7 @@ fn read_controllers(
             controllers.faulty = true;
             if !services.faulty.contains(&item.value) {
                 let what = format!("there is no service `{}`", item.value);
-                let write = services.instead(&item.value, "services");
+                let write = services.instead(section, &item.value, "services");
                 section.fault(&item.place, "services", what, &write);
             }
             continue;
@@ -287,7 +287,7 @@ fn read_shared(
             None if services.faulty.contains(&item.value) => {}
             None => {
                 let what = format!("there is no service `{}`", item.value);
-                let write = services.instead(&item.value, "services");
+                let write = services.instead(section, &item.value, "services");
                 section.fault(&item.place, "shared", what, &write);
             }
         }
@@ -362,7 +362,7 @@ pub(super) fn read_group_name(
     let sound = named.filter(|group| groups.sound.contains_key(group));
     if sound.is_none() && !groups.faulty.contains(&text.value) {
         let what = format!("there is no group `{}`", text.value);
-        section.fault(&text.place, key, what, &groups.instead(&text.value, "groups"));
+        section.fault(&text.place, key, what, &groups.instead(section, &text.value, "groups"));
     }
     sound
 }
@@ -382,7 +382,7 @@ pub(super) fn read_group_list(
             None if groups.faulty.contains(&item.value) => {}
             None => {
                 let what = format!("there is no group `{}`", item.value);
-                section.fault(&item.place, key, what, &groups.instead(&item.value, "groups"));
+                section.fault(&item.place, key, what, &groups.instead(section, &item.value, "groups"));
             }
         }
     }

@@ -44,7 +44,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use biplane_kernel::ledger::{Cluster, GatewayRoute, Member, Role, Timing};
 use biplane_model::{
     Address, Endpoint, MemberId, MemberName, NameError, PlaneName, ProxyProtocol, ServiceName,
-    SiteName, nearest,
+    SiteName,
 };
 
 use self::servers::Servers;
@@ -114,10 +114,10 @@ impl<N: Ord + Borrow<str>, T> NamedTables<N, T> {
     }
 
     /// Suggests a correction for a reference to an unknown name.
-    fn instead(&self, unknown: &str, table: &str) -> String {
+    fn instead(&self, section: &Section<'_>, unknown: &str, table: &str) -> String {
         let known =
             self.sound.keys().map(Borrow::borrow).chain(self.faulty.iter().map(String::as_str));
-        match nearest(unknown, known) {
+        match section.nearest(unknown, known) {
             Some(near) => format!("did you mean `{near}`?"),
             None => {
                 format!("write a [{table}.{unknown}] table, or use the name of an existing one")

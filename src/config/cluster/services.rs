@@ -60,7 +60,7 @@ fn read_calls(section: &Section<'_>, own: &ServiceName, services: &Services) -> 
                     &item.place,
                     "calls",
                     what,
-                    &services.instead(&item.value, "services"),
+                    &services.instead(section, &item.value, "services"),
                 );
             }
         }

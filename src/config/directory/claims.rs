@@ -57,7 +57,7 @@ pub enum Contents {
 impl Contents {
     /// Judges a text, which may have syntax errors.
     pub fn of(text: &str) -> Self {
-        let top = DeTable::parse_recoverable(text).0.into_inner();
+        let top = syntax::readable(text);
         let lists_controllers = top.get("controllers").is_some_and(|it| it.get_ref().is_array());
         let is_table = |key: &str| is_shared(&[key]) || key == SHARED_LIST;
         if top.contains_key("data_dir") || lists_controllers {
@@ -123,7 +123,7 @@ fn collect(text: &str, table: &DeTable<'_>, path: &[&str], claims: &mut Vec<Clai
 /// Returns the names of the things that a file defines, as far as its syntax errors allow.
 pub(super) fn names(part: &Part) -> Vec<String> {
     let mut claims = Vec::new();
-    collect(&part.text, DeTable::parse_recoverable(&part.text).0.get_ref(), &[], &mut claims);
+    collect(&part.text, &syntax::readable(&part.text), &[], &mut claims);
     claims
         .into_iter()
         .filter(|it| it.how == Use::Defines)

@@ -7,11 +7,13 @@ use toml_parser::lexer::TokenKind;
 use super::{Part, is_shared};
 use crate::keys_of;
 use crate::origins::{BANNER, KEYS_OF, append};
+use crate::size::measure;
 
 /// Joins files in which `claims::review` has found no error.
 pub(super) fn joined(parts: &[&Part]) -> String {
     let plain = joined_with(parts, |_| false);
-    if DeTable::parse(&plain).is_ok() {
+    // The error of a text that is too large comes when it is parsed.
+    if measure(&plain).is_err() || DeTable::parse(&plain).is_ok() {
         return plain;
     }
     // Two files open a shared table, such as `[groups]`. TOML allows that only with dotted keys.

@@ -2,7 +2,6 @@
 
 use std::ops::Range;
 
-use biplane_model::nearest;
 use toml::Spanned;
 use toml::de::DeValue;
 
@@ -88,7 +87,7 @@ impl Section<'_> {
         for key in self.table.keys() {
             let name: &str = key.get_ref().as_ref();
             if !beside.contains(&name) && !names.clone().any(|known| known == name) {
-                let write = match nearest(name, names.clone()) {
+                let write = match self.nearest(name, names.clone()) {
                     Some(near) => format!("did you mean `{near}`?"),
                     None => {
                         let list: Vec<&str> = names.clone().chain(beside.iter().copied()).collect();

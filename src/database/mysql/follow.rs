@@ -112,6 +112,7 @@ impl Mysql {
         session: &mut Session,
         source: &Address,
     ) -> Result<(), EngineError> {
+        let transport = self.transport_options(source).await?;
         promote::detach(session).await?;
         semisync::prepare_replica(session).await?;
         let silence = session.row("SELECT @@replica_net_timeout AS seconds").await?;
@@ -122,33 +123,14 @@ impl Mysql {
         let password = login.read_password()?.unwrap_or_default();
         let statement = format!(
             "CHANGE REPLICATION SOURCE TO SOURCE_HOST = {}, SOURCE_PORT = {}, SOURCE_USER = {}, \
-             SOURCE_PASSWORD = {}, SOURCE_AUTO_POSITION = 1, {QUICK_RECONNECT}, {}",
+             SOURCE_PASSWORD = {}, SOURCE_AUTO_POSITION = 1, {QUICK_RECONNECT}, {transport}",
             quote(&host_of(source)),
             source.port(),
             quote(&login.user),
             quote(&password),
-            self.transport_options(),
         );
         session.run_secret(&statement, &password).await?;
         Ok(session.run("START REPLICA").await?)
-    }
-
-    fn transport_options(&self) -> String {
-        let Some(tls) = &self.settings.login.tls else {
-            return "GET_SOURCE_PUBLIC_KEY = 1".to_owned();
-        };
-        let client = tls.client.as_ref().map(|(cert, key)| {
-            format!(
-                ", SOURCE_SSL_CERT = {}, SOURCE_SSL_KEY = {}",
-                quote_path(cert),
-                quote_path(key)
-            )
-        });
-        format!(
-            "SOURCE_SSL = 1, SOURCE_SSL_VERIFY_SERVER_CERT = 1, SOURCE_SSL_CA = {}{}",
-            quote_path(&tls.ca),
-            client.unwrap_or_default()
-        )
     }
 
     /// Makes a replica connect now, since its source is known to be there.
@@ -213,6 +195,6 @@ pub(super) fn require_primary(
 }
 
 /// Returns a path as a literal. It is made absolute, because the server has another directory.
-pub(super) fn quote_path(path: &Path) -> String {
+pub(super) pub(super) fn quote_path(path: &Path) -> String {
     quote(&std::path::absolute(path).as_deref().unwrap_or(path).to_string_lossy())
 }

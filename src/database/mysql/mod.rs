@@ -12,6 +12,7 @@
 mod binlog;
 mod clone;
 mod concerns;
+mod encryption;
 mod fence;
 mod follow;
 mod fork;

@@ -1,5 +1,6 @@
 //! The facts that the engine keeps across restarts of the server and of the agent.
 
+use std::collections::BTreeMap;
 use std::fs::{self, File};
 use std::io::{self};
 use std::path::{Path, PathBuf};
@@ -30,6 +31,8 @@ pub(super) struct Record {
     /// The result of the last comparison with the primary.
     pub(super) fork: Option<Fork>,
     pub(super) phase: Phase,
+    /// The options for TLS that the server's last channel had, which a promotion removes.
+    pub(super) tls: BTreeMap<String, String>,
 }
 
 impl Record {

@@ -159,8 +159,9 @@ impl Server {
     /// receiver, and only if its settings have changed.
     pub(super) async fn start_standby(&self, other: &Address) -> Result<Session> {
         self.write_standby_signal()?;
-        let conninfo = self.conninfo(other, STANDBY_NAME, self.data_dir(), self.owner()?)?;
+        let conninfo = self.conninfo(other, STANDBY_NAME, &self.login_directory()?, self.owner()?)?;
         self.configure(&[("primary_conninfo", &conninfo)])?;
+        self.remove_login_from_data()?;
         self.start_recovery().await
     }
 

@@ -60,6 +60,9 @@ pub(super) struct Rejoin {
     pub(super) stage: Stage,
     /// Where the old data directory is kept.
     pub(super) aside: Option<PathBuf>,
+    /// Whether it is kept only until the new one is consistent.
+    #[serde(default)]
+    pub(super) discards_aside: bool,
     /// The command with which a restored backup gets its WAL, if the program `restore` has set one.
     #[serde(default)]
     pub(super) restore_command: Option<String>,

@@ -54,7 +54,7 @@ impl Server {
                     return Err(EngineError("the former primary has to rejoin first".into()));
                 }
                 self.save_own_files()?;
-                self.plan()?
+                self.plan_rebuild(&primary).await?
             }
         };
         self.check_copy(&primary, &rejoin).await?;
@@ -92,10 +92,28 @@ impl Server {
         Ok(Rejoin {
             stage: Stage::Copying,
             aside: None,
+            discards_aside: false,
             restore_command: None,
             wal_dir: target(self.file("pg_wal")),
             tablespaces: names.iter().filter_map(|name| target(links.join(name))).collect(),
         })
+    }
+
+    /// Keeps the old data during the copy, where that is possible: the primary may be lost meanwhile.
+    async fn plan_rebuild(&self, primary: &Primary) -> Result<Rejoin> {
+        let in_place = self.plan()?;
+        let directory = self.data_dir().canonicalize().map_err(files::cannot("read", self.data_dir()))?;
+        let aside = directory.with_added_extension("before-rebuild");
+        let mut writable = self.programs_of(primary.major)?.as_owner("test");
+        let can_move = self.check_movable(&in_place).is_ok()
+            && !files::exists(&aside)?
+            && tool::output(writable.arg("-w").arg(files::parent(&aside))).await.is_ok();
+        let beside = Rejoin { aside: Some(aside), discards_aside: true, ..in_place.clone() };
+        if can_move && self.check_copy(primary, &beside).await.is_ok() {
+            return Ok(beside);
+        }
+        tracing::warn!("the standby's data is deleted before the copy, because it cannot be kept beside that");
+        Ok(in_place)
     }
 
     /// Refuses to set aside a data directory that one rename does not move completely.
@@ -181,6 +199,12 @@ impl Server {
             }
         }
         self.start_standby(&topology.other).await?;
+        if let Some(Rejoin { aside: Some(old), discards_aside: true, .. }) = self.records.load()? {
+            let mut remove = self.programs_of(primary.major)?.as_owner("rm");
+            if let Err(error) = tool::output(remove.args(["-rf", "--"]).arg(&old)).await {
+                tracing::warn!("the rebuild has ended, so delete {}: {error}", old.display());
+            }
+        }
         self.records.forget::<Rejoin>()
     }
 }

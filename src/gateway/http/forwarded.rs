@@ -10,13 +10,14 @@ use foldhash::quality::FixedState;
 use hyper::header::{HeaderMap, HeaderName, HeaderValue};
 use sha2::{Digest as _, Sha256};
 
-use super::headers;
+use super::{claims, headers};
 use super::paths::Visitor;
 use super::session::Session;
 use crate::limits;
 
 const FORWARDED_FOR: HeaderName = HeaderName::from_static("x-forwarded-for");
 const FORWARDED_PROTO: HeaderName = HeaderName::from_static("x-forwarded-proto");
+const REAL_IP: HeaderName = HeaderName::from_static("x-real-ip");
 pub(super) const FORWARDED_HOST: HeaderName = HeaderName::from_static("x-forwarded-host");
 pub(super) const REQUEST_ID: HeaderName = HeaderName::from_static("x-request-id");
 
@@ -74,8 +75,15 @@ impl User {
         if self.https { "https" } else { "http" }
     }
 
-    /// Adds `X-Forwarded-For` and `X-Forwarded-Proto`.
+    /// Adds `X-Forwarded-For` and `X-Forwarded-Proto`, in place of what the user may have claimed.
     pub(super) fn announce(self, headers: &mut HeaderMap, session: &Session) {
+        if !session.is_trusted {
+            claims::remove_proxy_headers(headers);
+        } else if headers.contains_key(REAL_IP) && headers.contains_key(FORWARDED_FOR) {
+            // A CDN passes this one on from its visitor.
+            let address = HeaderValue::try_from(self.address.to_string());
+            headers.insert(REAL_IP, address.expect("an address is a valid value"));
+        }
         if headers.append(FORWARDED_FOR, session.address.clone()) {
             headers::join(headers, FORWARDED_FOR, b", ");
         }

@@ -27,6 +27,7 @@ mod client_io;
 mod failure;
 mod files;
 mod forward;
+mod claims;
 mod forwarded;
 mod front;
 mod grpc;

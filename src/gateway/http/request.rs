@@ -76,6 +76,7 @@ impl Outgoing {
         let host = host_of(target.authority, &headers, version, session);
         let user = User::of(&headers, session);
         let hop = headers::remove_hop_by_hop(&mut headers);
+        super::claims::remove_console_cookies(&mut headers);
         // An invalid request is built all the same, so that it is answered and logged like any
         // other.
         let invalid = if head.method == Method::CONNECT {
@@ -199,7 +200,7 @@ impl Outgoing {
             headers.insert(REQUEST_ID, id.clone());
         }
         let replaces_host = backend.settings.host.of(to.plane()).is_some();
-        if replaces_host && !(session.is_trusted && headers.contains_key(FORWARDED_HOST)) {
+        if replaces_host && !headers.contains_key(FORWARDED_HOST) {
             match self.host.as_ref().and_then(|host| host.as_str().try_into().ok()) {
                 Some(host) => headers.insert(FORWARDED_HOST, host),
                 None => headers.remove(FORWARDED_HOST),

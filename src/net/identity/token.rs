@@ -102,6 +102,10 @@ impl Tokens {
         overridden.map(|entry| &entry.principal.name).collect()
     }
 
+    pub fn has(&self, name: &PrincipalName) -> bool {
+        self.entries.iter().any(|entry| entry.principal.name == *name)
+    }
+
     /// Returns the latest expiry of the tokens with this name. `None` if one never expires, or
     /// there is none.
     pub fn expires(&self, name: &PrincipalName) -> Option<WallTime> {

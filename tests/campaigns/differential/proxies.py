@@ -77,7 +77,10 @@ def nginx_file(cases, work):
             proxy_set_header Upgrade $http_upgrade;
             proxy_set_header Connection $upgrading;
             proxy_set_header Host $http_host;
-            proxy_set_header X-Forwarded-For $proxy_add_x_forwarded_for;
+            proxy_set_header X-Forwarded-For $remote_addr;
+            proxy_set_header X-Forwarded-Host "";
+            proxy_set_header X-Real-IP "";
+            proxy_set_header Forwarded "";
             proxy_set_header X-Forwarded-Proto http;
             proxy_pass_header Server;
             proxy_pass_header Date;
@@ -98,6 +101,9 @@ def haproxy_file(cases):
     for n, case in enumerate(cases):
         text += f"""listen case{n}
             bind {joined(listener("HAProxy", n))} {"proto h2" if case.is_http2 else ""}
+            http-request del-header X-Forwarded -m beg
+            http-request del-header X-Real-IP
+            http-request del-header Forwarded
             http-request set-header X-Forwarded-Proto http
             server east {joined(plane("HAProxy", n))}\n"""
     return text

@@ -157,7 +157,7 @@ fn client_certificate_authenticates_until_its_name_is_revoked() {
     assert_eq!(world.last_ended()["by"], "ann");
     let (code, output) = client.run(&["token", "list"]);
     assert!(code == Some(1) && output.contains("`ann` has the role operator"), "{output}");
-    admin(&world, &["token", "revoke", "ann"]);
+    admin(&world, &["token", "revoke", "ann", "--certificate"]);
     until(LIMIT, || {
         let (code, output) = client.run(&["status"]);
         let gone = code == Some(1) && output.contains("`ann` was revoked");

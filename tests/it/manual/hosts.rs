@@ -55,7 +55,7 @@ const OPERATE: &[Step] = &[
     ),
     Until("curl -f 127.0.0.1:7481/healthz"),
     Do("old=$(shows biplane-gateway MainPID)"),
-    Do("host systemctl kill --kill-whom=main --signal=USR2 biplane-gateway"),
+    Do("host systemctl kill --kill-who=main --signal=USR2 biplane-gateway"),
     Until("host ! test -e /proc/$old"),
     Do("[ $(shows biplane-gateway NRestarts) = 0 ] && curl -f 127.0.0.1:7481/healthz"),
     Do("host sed -i s/=443/=7481/ biplane-gateway.socket"),

@@ -291,3 +291,22 @@ async fn standby_without_a_library_of_the_primary_is_an_error() {
     install(west).await;
     assert!(!reviewed(west, Severity::Error).await.contains("library"));
 }
+
+#[tokio::test]
+#[ignore = "needs PostgreSQL"]
+async fn rebuild_keeps_the_old_data_meanwhile_and_the_password_out_of_the_new() {
+    let Lab { east, west, .. } = &Lab::new(Style::Plain).await;
+    west.follow().await;
+    let data = west.server().data_dir().to_owned();
+    let old = data.with_added_extension("before-rebuild");
+    std::fs::write(data.join("mark"), "").unwrap();
+    west.engine.give_up_data(&west.topology, None).await.unwrap();
+    let primary = west.server().primary_at(&west.topology.other).await.unwrap();
+    let mut rejoin = west.server().records.load().unwrap().unwrap();
+    west.server().copy(&primary, &mut rejoin).await.unwrap();
+    assert!(old.join("mark").exists());
+    west.follow().await;
+    west.catch_up_with(east).await;
+    assert!(!old.exists() && !data.join("mark").exists());
+    assert!(!data.join("biplane.passfile").exists());
+}

@@ -13,7 +13,7 @@ async fn hop_by_hop_headers_are_removed_and_forwarded_headers_added() {
     assert!(head.starts_with("HTTP/1.1 200 OK") && !head.contains("secret"), "{head}");
     let mut seen: Vec<&str> = seen.trim().lines().collect();
     seen.sort_unstable();
-    let forwarded = ["x-forwarded-for: 192.0.2.7, 127.0.0.1", "x-forwarded-proto: http"];
+    let forwarded = ["x-forwarded-for: 127.0.0.1", "x-forwarded-proto: http"];
     assert_eq!(seen[..3], ["GET /hop?a=%20 HTTP/1.1", "accept: a", "host: Shop.test:80"]);
     assert_eq!(seen[3..], forwarded);
 }

@@ -95,7 +95,11 @@ pub(super) fn incident_of(ledger: &Ledger, id: AlarmId, new: &Condition) -> Opti
 fn has_same_cause(ledger: &Ledger, open: &Condition, incident: Incident, new: &Condition) -> bool {
     let is_symptom = |it: &Condition| it.kind.is_of_a_host() || it.kind.is_of_a_plane();
     let groups = open.owning_group().zip(new.owning_group());
-    if !is_symptom(open) || !is_symptom(new) {
+    // A pager stays silent for an incident that is acknowledged, and keeps its first title.
+    let begins_to_hurt = ledger.has(Ruleset::V15)
+        && new.kind.hurts_users()
+        && !ledger.alarms_kept().pages_of(incident).any(|it| it.condition.kind.hurts_users());
+    if !is_symptom(open) || !is_symptom(new) || begins_to_hurt {
         false
     } else if incident.is_new(ledger.wall) {
         open.kind.is_of_a_host()
