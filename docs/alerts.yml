@@ -210,6 +210,14 @@ groups:
           summary: 'A gateway does not follow the current route.'
           description: 'It still sends its users to the old plane.'
           action: 'Run `biplane alarms`; it names the gateway. Check its log, and restart it: docs/guides/alerting.md.'
+      - alert: BiplaneGatewayFull
+        expr: max by (cluster, kind) (biplane_alarms{kind="gateway-full"} and on (instance, job) biplane_quorum == 1) > 0
+        for: 0s
+        labels: { severity: ticket }
+        annotations:
+          summary: 'A gateway turns clients away.'
+          description: 'It is at its limit of memory or connections.'
+          action: 'Run `biplane alarms`; it names the limit and the address: docs/guides/gateways.md.'
       - alert: BiplaneLogins
         expr: max by (cluster, kind) (biplane_alarms{kind="logins"} and on (instance, job) biplane_quorum == 1) > 0
         for: 0s

@@ -17,10 +17,10 @@ use serde::Deserialize;
 use tokio::sync::OwnedSemaphorePermit;
 
 use super::ApiState;
+use super::console::session::{Credential, Session};
 use super::console::{self, cookie};
 use super::extract::read_body;
 use super::login_rate::LoginFailure;
-use super::oidc;
 use super::parties::Visit;
 use super::problem::{Problem, ProblemKind};
 use super::reauthorize::StreamCredentials;
@@ -64,7 +64,8 @@ pub(super) async fn admit(
     let headers = request.headers();
     let is_console = console::is_console(request.uri().path(), headers);
     let by_cookie =
-        !headers.contains_key(header::AUTHORIZATION) && cookie::token(headers).is_some();
+        !headers.contains_key(header::AUTHORIZATION) && cookie::session(headers).is_some();
+    let removal = by_cookie.then(|| cookie::clear(headers));
     // A login is authenticated by its body. If it fails, the cookie of an earlier login may still
     // be valid.
     let logs_in =
@@ -99,8 +100,11 @@ pub(super) async fn admit(
     }
     // Clear a rejected cookie, or every later request of this browser would count as a failed
     // login.
-    if by_cookie && !logs_in && matches!(response.status().as_u16(), 401 | 429) {
-        response.headers_mut().insert(header::SET_COOKIE, cookie::clear());
+    if let Some(removal) = removal
+        && !logs_in
+        && matches!(response.status().as_u16(), 401 | 429)
+    {
+        response.headers_mut().insert(header::SET_COOKIE, removal);
     }
     let status = response.status().as_u16().to_string();
     metrics::counter!("biplane_api_requests_total",
@@ -163,7 +167,8 @@ async fn enter(
 ) -> Result<OwnedSemaphorePermit, Problem> {
     wait_for_tokens(state, request.method(), request.uri()).await?;
     let peer = request.extensions().get::<Peer>().cloned();
-    let principal = authenticate(state, request.headers(), peer.as_ref())
+    let key = if route == "/v1/whoami" { KeyRule::Optional } else { KeyRule::Required };
+    let principal = authenticate(state, request.headers(), peer.as_ref(), key)
         .map_err(|why| reject_login(state, peer.as_ref(), why))?;
     refuse_foreign(request.method(), request.headers())?;
     state.backend.visited(Visit::of(&principal, request.headers(), peer.as_ref()));
@@ -279,17 +284,29 @@ pub(super) fn reject_login(
     }
 }
 
+/// Whether a session's cookie needs its key.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(super) enum KeyRule {
+    Required,
+    /// The request only asks whose cookie it is.
+    Optional,
+}
+
 /// Returns the principal of a request, or the reason why authentication failed.
 pub(super) fn authenticate(
     state: &ApiState,
     headers: &HeaderMap,
     peer: Option<&Peer>,
+    key: KeyRule,
 ) -> Result<Principal, Reason> {
     if let Some(token) = bearer(headers)? {
-        return Ok(owner_of(state, token)?);
+        return Ok(Credential::of_bearer(state, token)?.owner(state)?);
     }
-    if let Some(token) = cookie::token(headers) {
-        return Ok(owner_of(state, &token)?);
+    if let Some(session) = Session::of(state, headers).transpose()? {
+        if key == KeyRule::Required && !session.has_key(headers) {
+            return Err("the cookie of a login came without the key that its page keeps".into());
+        }
+        return Ok(session.login.owner(state)?);
     }
     let certified = peer.and_then(|peer| peer.certified.clone());
     let (principal, until) = certified.ok_or_else(reasons::no_credentials)?;
@@ -302,12 +319,7 @@ pub(super) fn authenticate(
 /// Returns whether a request carries a token, valid or not. If it does, its client certificate is
 /// ignored.
 pub(super) fn has_token(headers: &HeaderMap) -> bool {
-    headers.contains_key(header::AUTHORIZATION) || cookie::token(headers).is_some()
-}
-
-/// Returns the token with which a request authenticates, valid or not.
-pub(super) fn presented_token(headers: &HeaderMap) -> Option<String> {
-    bearer(headers).ok()?.map(str::to_owned).or_else(|| cookie::token(headers))
+    headers.contains_key(header::AUTHORIZATION) || cookie::session(headers).is_some()
 }
 
 fn unless_revoked(state: &ApiState, principal: Principal) -> Result<Principal, String> {
@@ -319,18 +331,14 @@ fn unless_revoked(state: &ApiState, principal: Principal) -> Result<Principal, S
     Ok(principal)
 }
 
-/// Returns the owner of a token or ticket, or the reason why it is rejected.
-pub(super) fn owner_of(state: &ApiState, token: &str) -> Result<Principal, String> {
-    if oidc::is_ticket(token) {
-        return oidc::check_ticket(state, token).map(|ticket| ticket.principal);
-    }
+/// Returns the owner of the token with this hash, or the reason why it is rejected.
+pub(super) fn owner_of_hash(state: &ApiState, hash: &str) -> Result<Principal, String> {
     let view = state.backend.view().borrow().clone();
     let tokens = view.as_ref().map(|view| view.ledger.tokens());
-    let hash = (state.hash_token)(token);
     let logged = tokens.and_then(|tokens| {
         let mut found = None;
         for (name, token) in tokens.iter() {
-            if same(&token.hash, &hash) {
+            if same(&token.hash, hash) {
                 found = Some((name, token));
             }
         }
@@ -349,7 +357,7 @@ pub(super) fn owner_of(state: &ApiState, token: &str) -> Result<Principal, Strin
         let (groups, teams) = (token.groups.clone(), token.teams.clone());
         return Ok(Principal { name, role, groups, teams });
     }
-    unless_revoked(state, (state.check_token)(token, now).map_err(|error| error.to_string())?)
+    unless_revoked(state, (state.check_token)(hash, now).map_err(|error| error.to_string())?)
 }
 
 /// Compares two hashes in constant time.

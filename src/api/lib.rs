@@ -61,6 +61,7 @@ mod schema;
 mod scope;
 mod server;
 mod shift;
+mod signing;
 mod site;
 mod site_drill;
 mod stall;
@@ -76,7 +77,7 @@ use std::sync::Arc;
 
 use axum::{Router, middleware};
 use biplane_model::{Principal, WallTime, reasons};
-use biplane_net::identity::{ApiTls, CompanyTls, Current, TokenError};
+use biplane_net::identity::{ApiTls, CompanyTls, Current, OwnCertificate, TokenError};
 use rustls::pki_types::CertificateDer;
 use tokio::sync::Semaphore;
 use tokio_util::sync::CancellationToken;
@@ -123,7 +124,7 @@ pub use site_drill::SiteDrillBody;
 pub use token::{NewToken, TokenShown};
 pub use watch::RouteChange;
 
-/// Checks a token against this node's configuration file at the given time. Returns its owner, or
+/// Checks the hash of a token against this node's configuration file at the given time. Returns its owner, or
 /// the reason for rejection.
 pub type CheckToken = Arc<dyn Fn(&str, WallTime) -> Result<Principal, TokenError> + Send + Sync>;
 
@@ -143,6 +144,8 @@ pub struct ApiSettings {
     pub listen: SocketAddr,
     /// The server's certificate. `None` serves plain HTTP, and is for tests only.
     pub tls: Option<Current<ApiTls>>,
+    /// Signs logins.
+    pub own: Current<Arc<OwnCertificate>>,
     /// A second certificate, for browsers.
     pub company_tls: Option<Current<CompanyTls>>,
     /// Authenticates the tokens in this node's configuration file. Must compare in constant time.
@@ -173,6 +176,7 @@ impl fmt::Debug for ApiSettings {
 /// State shared by all handlers.
 struct ApiState {
     backend: Arc<dyn Backend>,
+    own: Current<Arc<OwnCertificate>>,
     check_token: CheckToken,
     has_token: HasToken,
     hash_token: HashToken,
@@ -200,6 +204,7 @@ impl ApiState {
             console: console::Console::start(Arc::clone(&backend), limits, shutdown.clone()),
             hub: watch::Hub::start(Arc::clone(&backend), limits, shutdown),
             backend,
+            own: settings.own.clone(),
             check_token: Arc::clone(&settings.check_token),
             has_token: Arc::clone(&settings.has_token),
             hash_token: settings.hash_token,

@@ -135,7 +135,13 @@ pub const ACCEPT_LOG_INTERVAL: Duration = Duration::from_secs(60);
 /// Maximum size of the body of a login, in bytes. More gets 413. Browsers store no cookie for a
 /// longer token.
 pub const LOGIN_BYTES: usize = 2_000;
-/// Time for which a browser keeps the console's cookie.
+/// Time for which a logout waits until the log has it.
+pub const LOGOUT_ANSWER: Duration = Duration::from_secs(3);
+/// Pause after which it is offered to the log again.
+pub const LOGOUT_RETRY: Duration = Duration::from_secs(2);
+/// Maximum number of logouts that one controller keeps offering. A further one is offered once.
+pub const UNLOGGED_LOGOUTS: usize = 256;
+/// Time for which a login with a token lasts.
 pub const LOGIN_LASTS: Duration = Duration::from_secs(12 * 3600);
 /// Maximum number of unused login links on one controller. A further one replaces the oldest.
 pub const LOGIN_LINKS: usize = 64;

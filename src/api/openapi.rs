@@ -46,10 +46,11 @@ pub(super) fn document() -> Value {
             "securitySchemes": {
                 "token": { "type": "http", "scheme": "bearer" },
                 "certificate": { "type": "mutualTLS" },
-                "cookie": { "type": "apiKey", "in": "cookie", "name": "__Host-biplane" },
+                "cookie": { "type": "apiKey", "in": "cookie", "name": "__Host-biplane-7400" },
+                "key": { "type": "apiKey", "in": "header", "name": "Biplane-Session-Key" },
             },
         },
-        "security": [{ "token": [] }, { "certificate": [] }, { "cookie": [] }],
+        "security": [{ "token": [] }, { "certificate": [] }, { "cookie": [], "key": [] }],
     })
 }
 

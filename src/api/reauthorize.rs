@@ -15,7 +15,8 @@ use bytes::Bytes;
 use hyper::body::Frame;
 
 use super::ApiState;
-use super::admit::{Peer, authenticate};
+use super::admit::{KeyRule, Peer, authenticate};
+use super::console::session;
 use super::parties::Visit;
 
 /// The credentials with which a streaming request was authenticated.
@@ -36,7 +37,7 @@ impl StreamCredentials {
         let peer = request.extensions().get::<Peer>().cloned();
         // Retain only the headers that carry credentials.
         let mut headers = HeaderMap::new();
-        for name in [header::AUTHORIZATION, header::COOKIE] {
+        for name in [header::AUTHORIZATION, header::COOKIE, header::HOST, session::KEY] {
             for value in request.headers().get_all(&name) {
                 headers.append(&name, value.clone());
             }
@@ -55,7 +56,7 @@ impl StreamCredentials {
     }
 
     fn holds(&self) -> bool {
-        let is = authenticate(&self.state, &self.headers, self.peer.as_ref());
+        let is = authenticate(&self.state, &self.headers, self.peer.as_ref(), KeyRule::Required);
         // A stream only reads, so the groups of its principal may change.
         is.is_ok_and(|is| is.name == self.principal.name && is.role == self.principal.role)
     }

@@ -73,6 +73,7 @@ pub(super) fn limit_paths(principal: &Principal, view: &View, report: &mut Carri
         controllers: _,
         certificates: _,
         rejected_files: _,
+        shortage: _,
         fault: _,
         on_all_servers: _,
         required: _,

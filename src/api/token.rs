@@ -112,8 +112,12 @@ pub(super) async fn revoke(
         stored.contains_key(it) || (state.has_token)(it) || PersonId::in_name(it.as_str()).is_some()
     };
     let Some(name) = PrincipalName::new(&name).ok().filter(is_known) else {
-        let problem = no_such_of("token", &name, "/v1/tokens", stored.keys().map(PrincipalName::as_str));
-        let next = format!("{}. For a client certificate, run `biplane token revoke NAME --certificate`", problem.next);
+        let problem =
+            no_such_of("token", &name, "/v1/tokens", stored.keys().map(PrincipalName::as_str));
+        let next = format!(
+            "{}. For a client certificate, run `biplane token revoke NAME --certificate`",
+            problem.next
+        );
         return Err(Problem { next, ..problem });
     };
     command(&state, &principal, Action::Token { name, change: TokenChange::Revoke {} }).await

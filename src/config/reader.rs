@@ -151,7 +151,11 @@ impl<'a> Section<'a> {
     }
 
     /// Returns the name that may have been meant. The search is slow, and is left out for errors that are not shown.
-    pub(crate) fn nearest<'w>(&self, word: &str, known: impl IntoIterator<Item = &'w str>) -> Option<&'w str> {
+    pub(crate) fn nearest<'w>(
+        &self,
+        word: &str,
+        known: impl IntoIterator<Item = &'w str>,
+    ) -> Option<&'w str> {
         if self.reader.faults.borrow().len() >= SHOWN { None } else { nearest(word, known) }
     }
 

@@ -40,7 +40,9 @@ pub(super) fn measure(text: &str) -> Result<usize, Fault> {
                 tables.named.insert((list, &text[key..place.start]));
             }
             TokenKind::Dot => {
-                tables.named.insert((open.last().copied().unwrap_or(header), &text[key..place.start]));
+                tables
+                    .named
+                    .insert((open.last().copied().unwrap_or(header), &text[key..place.start]));
             }
             TokenKind::LeftSquareBracket if is_header => list = place.start,
             TokenKind::LeftSquareBracket if !is_value => header = place.end,
@@ -51,12 +53,17 @@ pub(super) fn measure(text: &str) -> Result<usize, Fault> {
             TokenKind::LeftSquareBracket | TokenKind::LeftCurlyBracket => open.push(place.start),
             TokenKind::RightSquareBracket | TokenKind::RightCurlyBracket => _ = open.pop(),
             TokenKind::Equals => is_value = true,
-            TokenKind::Newline if open.is_empty() || !is_value => (is_value, open) = (false, Vec::new()),
+            TokenKind::Newline if open.is_empty() || !is_value => {
+                (is_value, open) = (false, Vec::new())
+            }
             _ => {}
         }
         match kind {
             TokenKind::Dot => dots += 1,
-            TokenKind::Atom | TokenKind::Whitespace | TokenKind::BasicString | TokenKind::LiteralString => {}
+            TokenKind::Atom
+            | TokenKind::Whitespace
+            | TokenKind::BasicString
+            | TokenKind::LiteralString => {}
             _ => (key, dots) = (place.end, 0),
         }
         tokens += 1;
@@ -69,7 +76,8 @@ pub(super) fn measure(text: &str) -> Result<usize, Fault> {
         } else {
             continue;
         };
-        let write = "check that this is the right file, and that no program has garbled it".to_owned();
+        let write =
+            "check that this is the right file, and that no program has garbled it".to_owned();
         return Err(Fault { place, path: String::new(), what, write });
     }
     Ok(tokens)

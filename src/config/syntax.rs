@@ -61,7 +61,8 @@ fn of_error(text: &str, error: &Error) -> Fault {
     let there = text.get(place.clone()).unwrap_or_default();
     let message = error.message().trim().replace('\n', ", ");
     let at = text.get(place.start..).unwrap_or_default();
-    let strange = at[..at.floor_char_boundary(SEARCHED_BYTES)].lines().next().and_then(looks_like_a_space);
+    let strange =
+        at[..at.floor_char_boundary(SEARCHED_BYTES)].lines().next().and_then(looks_like_a_space);
     let broken = !message.starts_with(TWICE) && !message.starts_with(EXTENDS);
     if let Some(strange) = strange.filter(|_| broken) {
         let code = u32::from(strange);

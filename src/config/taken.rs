@@ -52,7 +52,13 @@ impl ListenAddresses {
             } else {
                 format!("{address} takes the port of {}, `{other}`{of}{line}", owner.address)
             };
-            section.fault(&place, key, what, "write another port or address");
+            let is_any = |it: &Address| it.socket().is_some_and(|it| it.ip().is_unspecified());
+            let write = if owner.address != address && is_any(&owner.address) && is_any(&address) {
+                "keep only the one with [::], which includes IPv4"
+            } else {
+                "write another port or address"
+            };
+            section.fault(&place, key, what, write);
         }
         let line = section.has(key).then(|| section.named_line(&place));
         let of = of.to_owned();

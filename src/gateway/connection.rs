@@ -8,11 +8,13 @@ use std::task::Poll;
 
 use biplane_kernel::served::plane_index;
 use biplane_model::{Endpoint, PlaneName, ServiceName};
+use futures_util::future::select;
 use serde::Serialize;
 use tokio::net::TcpStream;
 use tokio::time::{Instant, sleep};
 
 use super::access_log::Millis;
+use super::budget::Charge;
 use super::client::{self, Accepted, Client};
 use super::destination::Destination;
 use super::hold::{Activity, Running};
@@ -23,7 +25,7 @@ use super::revoke::revoked;
 use super::route::CarriedRoute;
 use super::servers::Tried;
 use super::settings::Listen;
-use super::shared::GatewayState;
+use super::shared::ConnectionSlot;
 use super::tcp_visit::TcpVisit;
 use super::when_woken::WhenWoken;
 use super::{limits, upstream};
@@ -61,17 +63,23 @@ struct LogLine<'a> {
 
 /// Proxies a client's connection until it ends or is cut.
 pub(super) async fn carry(
-    shared: &GatewayState,
     (route, listen): (&CarriedRoute, &Listen),
     mut client: Accepted,
+    place: ConnectionSlot,
 ) {
     let began = Instant::now();
     // Box the future, so that an open connection does not retain the memory needed for connecting.
     let opening = Box::pin(async {
         let client = client::identify(&mut client, route, listen).await.ok()?;
-        Some((client.address(), open(shared, route, &client, listen.priority).await))
+        let place = place.pass_to(listen.holder(client.address()), route)?;
+        let opened =
+            place.cut.run_until_cancelled(open(&place, route, &client, listen.priority)).await;
+        Some((client.address(), opened.flatten(), place))
     });
-    let Some((address, opened)) = opening.await else { return upstream::abort(client.stream) };
+    let Some((address, opened, place)) = opening.await else {
+        return upstream::abort(client.stream);
+    };
+    let shared = &place.shared;
     let log = |to: Option<&Destination>, result| {
         if let Some(log) = &*shared.access_log.load() {
             log.write(&LogLine {
@@ -90,7 +98,7 @@ pub(super) async fn carry(
         return upstream::abort(client.stream);
     };
     let guard = opened.to.lane.opened();
-    let end = copy(shared, route, &mut client.stream, &mut opened).await;
+    let end = copy(&place, route, &mut client.stream, &mut opened).await;
     drop(guard);
     let Opened { link: Link { stream, right, .. }, to, counter, .. } = opened;
     let result = match end {
@@ -127,12 +135,13 @@ pub(super) async fn carry(
 /// Connects to the route's plane, or else to the other one. Starts over if the route changes
 /// meanwhile.
 async fn open(
-    shared: &GatewayState,
+    place: &ConnectionSlot,
     route: &CarriedRoute,
     client: &Client,
     priority: Priority,
 ) -> Option<Opened> {
-    let Some(running) = route.hold.pass().await else {
+    let shared = &*place.shared;
+    let Some(running) = route.hold.pass(&place.charge.share).await else {
         shared.count_failed(route);
         return None;
     };
@@ -184,13 +193,14 @@ async fn open(
 }
 
 async fn copy(
-    shared: &GatewayState,
+    place: &ConnectionSlot,
     route: &CarriedRoute,
     client: &mut TcpStream,
     opened: &mut Opened,
 ) -> End {
     let Opened { link: Link { stream, right, .. }, to, counter, running, .. } = opened;
-    let right = &*right;
+    let (shared, right) = (&*place.shared, &*right);
+    let mut buffers = Charge::of_buffer(&place.charge.share, 0);
     let allows = || right.allows(&shared.clock);
     let passing = match right {
         // Splicing would move bytes without a look at the lease.
@@ -203,7 +213,8 @@ async fn copy(
     let mut was_suspect = false;
     let revoked =
         pin!(revoked(shared, route, to, right, |is| suspect.store(is, Ordering::Relaxed)));
-    let mut revoked = WhenWoken::new(revoked);
+    let gives_way = pin!(place.cut.cancelled());
+    let mut revoked = WhenWoken::new(select(revoked, gives_way));
     let mut young = pin!(Some(sleep(limits::KEEP_ALIVE_FROM)));
     let mut handshake_waits = true;
     let activity = Activity::default();
@@ -250,6 +261,7 @@ async fn copy(
             (_, Poll::Ready(Err(why))) => End::Broken { by_plane: why == Stopped::Sender },
             (Poll::Ready(Ok(())), Poll::Ready(Ok(()))) => End::Closed,
             (Poll::Pending, _) | (_, Poll::Pending) => {
+                buffers.resize(there.buffered() + back.buffered());
                 there.pass_on_end(stream);
                 back.pass_on_end(client);
                 let idle = idle.as_mut().map_or(Poll::Pending, |it| Pin::new(it).poll(context));

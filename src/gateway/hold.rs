@@ -13,6 +13,7 @@ use tokio::sync::{OwnedSemaphorePermit, Semaphore, watch};
 use tokio::time::{Instant, sleep, timeout};
 use tokio_util::sync::{CancellationToken, DropGuard};
 
+use super::budget::{Resource, Room, Share};
 use super::limits;
 
 /// The hold of one route.
@@ -92,7 +93,14 @@ impl Running {
 impl Default for Hold {
     fn default() -> Self {
         let (order, queue, running, is_stopping, closing) = Default::default();
-        Self { order, queue, room: Semaphore::new(limits::HELD), running, is_stopping, closing }
+        Self {
+            order,
+            queue,
+            room: Semaphore::new(Room::HELD.total()),
+            running,
+            is_stopping,
+            closing,
+        }
     }
 }
 
@@ -153,10 +161,13 @@ impl Hold {
         });
     }
 
-    /// Waits until the route is not held. Returns `None` at once if too many wait.
-    pub(super) async fn pass(&self) -> Option<Running> {
+    /// Waits until the route is not held. Returns `None` at once if there is no place for this share.
+    pub(super) async fn pass(&self, share: &Share) -> Option<Running> {
         let turn = match self.queue.load_full() {
             Some(queue) => {
+                if !share.may_take(Resource::Held, Room::HELD, self.waiting()) {
+                    return None;
+                }
                 let _place = self.room.try_acquire().ok()?;
                 Box::pin(self.wait(queue)).await
             }
@@ -234,7 +245,7 @@ impl Hold {
     }
 
     fn waiting(&self) -> usize {
-        limits::HELD - self.room.available_permits()
+        Room::HELD.total() - self.room.available_permits()
     }
 
     fn running(&self) -> usize {

@@ -18,6 +18,7 @@
 
 mod access_log;
 mod admin;
+mod budget;
 mod client;
 mod connection;
 mod destination;
@@ -34,6 +35,7 @@ mod link;
 mod listener;
 mod liveness;
 mod log_throttle;
+mod memory;
 mod mirrored;
 mod page_checks;
 mod path_check;
@@ -51,6 +53,7 @@ mod sockets;
 mod stored;
 mod takeover;
 mod tcp_visit;
+mod threads;
 mod under_cut;
 mod upstream;
 mod when_woken;
@@ -62,12 +65,14 @@ pub use http::{
     PathPrefix, PlaneHost, Reuse, Rule, RuleSettings, Tls, TlsError, UpstreamSettings, UpstreamTls,
 };
 pub use in_flight::{InFlight, LimitSettings, Priority};
+pub use memory::MemoryLimit;
 pub use running::Gateway;
 pub use settings::{Challenges, GatewayError, GatewaySettings, Listen};
 pub use shared::RoutesFrom;
 pub use sockets::Sockets;
 pub use stored::{StoredFault, StoredRoutes};
 pub use takeover::{Predecessor, Successor, TakeoverFault, TakeoverListener, hand_over};
+pub use threads::scheduler;
 
 #[cfg(test)]
 mod tests;

@@ -5,6 +5,38 @@ use std::time::Duration;
 /// Maximum number of concurrent connections. A further one is refused. Each buffers up to
 /// [`COPY_BYTES`] per direction while its receiver is slow.
 pub const CONNECTIONS: usize = 10_000;
+/// At most this many further connections are for addresses that hold few, while others use up `connections`.
+pub(crate) const RESERVED_CONNECTIONS: usize = 256;
+/// Memory that a gateway needs without clients, in bytes.
+pub(crate) const MEMORY_AT_REST: u64 = 32 << 20;
+/// The budget of memory on a system that tells no limit and no size, in bytes.
+pub(crate) const MEMORY_IF_UNKNOWN: usize = 512 << 20;
+/// Estimated memory of an idle connection, in bytes.
+pub(crate) const CONNECTION_BYTES: usize = 4 * 1024;
+/// What TLS adds to it.
+pub(crate) const TLS_BYTES: usize = 16 * 1024;
+/// What a handshake may buffer.
+pub(crate) const HANDSHAKE_BYTES: usize = 64 * 1024;
+/// What HTTP/2 adds to it.
+pub(crate) const HTTP2_BYTES: usize = 32 * 1024;
+/// The first size of each of hyper's buffers, in bytes.
+pub(crate) const FIRST_BUFFER: usize = 8 * 1024;
+/// Estimated memory of a request and its connection to a plane, without its head, in bytes.
+pub(crate) const REQUEST_BYTES: usize = 24 * 1024;
+/// What a header needs besides its text, in bytes.
+pub(crate) const HEADER_BYTES: usize = 128;
+/// Linux keeps at most this many bytes of a response that it cannot send yet. It would take megabytes.
+pub(crate) const UNSENT_BYTES: u32 = 128 * 1024;
+/// Time in which a connection that was cut frees what it has.
+pub(crate) const CUT_TAKES: Duration = Duration::from_millis(20);
+/// Interval at which the memory of sockets is read from the cgroup.
+pub(crate) const SOCKETS_READ_EVERY: Duration = Duration::from_millis(200);
+/// Time for which a gateway counts as full after it has turned a client away.
+pub(crate) const SHORTAGE_REMEMBERED: Duration = Duration::from_secs(60);
+/// In a full gateway, a transfer ends once it has made no progress for this long.
+pub(crate) const STALLED: Duration = Duration::from_secs(10);
+/// Maximum number of threads that serve clients. Each has connections to planes of its own.
+pub const THREADS: usize = 16;
 /// Maximum number of bytes copied at once in each direction.
 pub const COPY_BYTES: usize = 32 * 1024;
 /// Maximum number of pipes for splicing, each with two file descriptors. While all are in use,
@@ -28,7 +60,7 @@ pub const KEEP_ALIVE: Duration = Duration::from_secs(30);
 /// Age at which a connection to a plane gets its keepalive settings. Short connections save those
 /// system calls.
 pub const KEEP_ALIVE_FROM: Duration = Duration::from_secs(1);
-/// The most requests and connections of one route that wait for a planned move. Further ones are refused.
+/// The most requests and connections of one route that wait for a planned move. Only addresses with few get a further place.
 pub(crate) const HELD: usize = 4096;
 /// After a hold, at least this many requests run at a time: also twice as many as before it, and a sixteenth of those that wait.
 pub(crate) const RELEASED_AT_FIRST: usize = 8;
@@ -129,6 +161,8 @@ pub const HTTP_BUFFER: usize = 128 * 1024;
 /// Flow-control window of one HTTP/2 stream, in bytes. A connection's window covers all its
 /// streams, so that a slow stream does not block the others.
 pub const STREAM_WINDOW: u32 = 256 * 1024;
+/// The window for clients that garble an upload with a larger one. It is the protocol's default.
+pub(crate) const NARROW_WINDOW: u32 = 65_535;
 /// Maximum number of concurrent requests on one HTTP/2 connection, from a client or to a plane.
 pub const STREAMS: u32 = 100;
 /// An idle connection to a plane is closed after this time, or up to a second later. Many servers

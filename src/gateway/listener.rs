@@ -15,7 +15,7 @@ use super::connection::carry;
 use super::http::{self, HttpFrontend, ListenerFiles, PlaneProtocol};
 use super::limits;
 use super::path_check::Dialing;
-use super::route::{CarriedRoute, Refusal};
+use super::route::CarriedRoute;
 use super::settings::{GatewayError, GatewaySettings, Listen};
 use super::shared::GatewayState;
 use super::sockets::{Bind, Sockets, bind, share};
@@ -165,6 +165,9 @@ impl Listeners {
 impl OpenListener {
     fn new(listen: &Listen, files: ListenerFiles, socket: Arc<TcpListener>) -> Self {
         set_socket_options(&socket);
+        // Splicing in `tcp` mode is faster without it. Zero is the system's default.
+        let unsent = if listen.http.is_some() { limits::UNSENT_BYTES } else { 0 };
+        let _ = socket2::SockRef::from(&socket).set_tcp_notsent_lowat(unsent);
         Self { listen: listen.clone(), files, socket, accepting: None }
     }
 
@@ -246,22 +249,24 @@ fn accept_queued(listener: &TcpListener) -> Option<Accepted> {
     Some(Accepted { stream: TcpStream::from_std(socket.into()).ok()?, peer: peer.as_socket()? })
 }
 
-fn take(shared: &Arc<GatewayState>, entry: &Arc<ListenerContext>, client: Accepted) {
-    let Some(place) = shared.admit() else {
+fn take(
+    shared: &Arc<GatewayState>,
+    entry: &Arc<ListenerContext>,
+    Accepted { stream, peer }: Accepted,
+) {
+    let Some(place) = shared.admit(entry.listen.holder(peer.ip()), &entry.route) else {
+        return abort(stream);
+    };
+    let own = Arc::clone(entry);
+    let served = match entry.http.clone() {
+        None => shared.threads.serve(stream, async move |stream| {
+            carry((&own.route, &own.listen), Accepted { stream, peer }, place).await;
+        }),
+        Some(front) => shared.threads.serve(stream, async move |stream| {
+            http::serve(front, &own.listen, Accepted { stream, peer }, place).await;
+        }),
+    };
+    if served.is_err() {
         shared.count_failed(&entry.route);
-        if entry.route.refused(Refusal::Limit) {
-            tracing::warn!(route = %entry.route.name, "refuses clients, because `connections` are open: raise it in gateway.toml");
-        }
-        return abort(client.stream);
-    };
-    let entry = Arc::clone(entry);
-    match entry.http.clone() {
-        None => tokio::spawn(async move {
-            carry(&place.shared, (&entry.route, &entry.listen), client).await;
-            drop(place);
-        }),
-        Some(front) => tokio::spawn(async move {
-            http::serve(front, &entry.listen, client, place).await;
-        }),
-    };
+    }
 }

@@ -112,6 +112,15 @@ impl<'a> Relay<'a> {
         }
     }
 
+    /// Returns the memory that waits for the receiver, in bytes.
+    pub(super) fn buffered(&self) -> usize {
+        match &self.held {
+            Unwritten::Nothing => 0,
+            Unwritten::Bytes(bytes) => bytes.capacity(),
+            Unwritten::Pipe(pipe) => pipe.bytes(),
+        }
+    }
+
     fn allowed(&self) -> Result<(), Stopped> {
         match self.passing {
             Passing::Guarded(allows) if !allows() => Err(Stopped::Expired),

@@ -23,6 +23,7 @@ use tokio_util::sync::{CancellationToken, DropGuard};
 use tokio_util::task::TaskTracker;
 
 use super::access_log::AccessLog;
+use super::budget::{Budget, keep_room};
 use super::follow::Followed;
 use super::gate::Gates;
 use super::hints::Hints;
@@ -34,6 +35,7 @@ use super::records::{AtChange, Records};
 use super::settings::{GatewayError, GatewaySettings, Listen};
 use super::shared::{GatewayState, RoutesFrom, Upstreams};
 use super::sockets::{Bind, Sockets, bind};
+use super::threads::Threads;
 use super::under_cut::UnderCut;
 use super::{admin, limits, path_check};
 
@@ -98,6 +100,8 @@ impl Gateway {
             gates: Gates::default(),
             clock: Arc::new(clock),
             kernel_gate: OnceLock::new(),
+            budget: Budget::new(settings.memory.clone()),
+            threads: Threads::start(settings.threads).map_err(GatewayError::Thread)?,
             carrying: AtomicUsize::new(0),
             connections: TaskTracker::new(),
             upstreams: Upstreams::default(),
@@ -120,6 +124,7 @@ impl Gateway {
             settings: ArcSwap::from_pointee(settings),
         });
         shared.listen_for(&shared.settings.load());
+        tokio::spawn(stop.clone().run_until_cancelled_owned(keep_room(Arc::clone(&shared))));
         tokio::spawn(follow(Arc::clone(&shared), table));
         Ok(Self {
             shared,
@@ -425,6 +430,11 @@ impl Gateway {
     pub async fn drained(&self) {
         self.shared.connections.close();
         self.shared.connections.wait().await;
+    }
+
+    /// Returns what the gateway has run out of, if it has lately turned a client away.
+    pub fn shortage(&self) -> Option<String> {
+        self.shared.budget.complaint()
     }
 
     /// Returns the number of open client connections.

@@ -2,7 +2,7 @@
 
 use std::collections::BTreeSet;
 use std::io;
-use std::net::{Ipv4Addr, SocketAddr};
+use std::net::{IpAddr, Ipv4Addr, SocketAddr};
 use std::path::PathBuf;
 use std::time::Duration;
 
@@ -11,9 +11,11 @@ use biplane_model::{GatewayName, Incarnation, ProxyProtocol, RouteEntry, Service
 use biplane_net::acme::AccountKey;
 
 use super::access_log::AccessLogTarget;
+use super::budget::Holder;
 use super::http::HttpMode;
 use super::in_flight::{InFlight, LimitSettings, Priority};
 use super::limits;
+use super::memory::MemoryLimit;
 
 /// The settings of one listener.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -36,6 +38,14 @@ pub struct Listen {
 }
 
 impl Listen {
+    /// Returns whom a connection from this address is charged to.
+    pub(super) fn holder(&self, address: IpAddr) -> Holder {
+        let address = address.to_canonical();
+        let is_proxy = self.proxies.iter().any(|it| it.contains(address))
+            || self.http.as_ref().is_some_and(|it| it.trusts(address));
+        if is_proxy { Holder::Proxies } else { Holder::client(address) }
+    }
+
     /// Creates a `tcp` listener with no PROXY protocol settings.
     pub const fn new(address: SocketAddr, route: ServiceName) -> Self {
         Self {
@@ -84,6 +94,9 @@ pub struct GatewaySettings {
     pub drain_timeout: Duration,
     /// `None` for no access log.
     pub access_log: Option<AccessLogTarget>,
+    pub memory: MemoryLimit,
+    /// The number of threads that serve clients.
+    pub threads: usize,
 }
 
 impl GatewaySettings {
@@ -100,6 +113,8 @@ impl GatewaySettings {
             connections: limits::CONNECTIONS,
             drain_timeout: limits::DRAIN,
             access_log: None,
+            memory: MemoryLimit::of_process(),
+            threads: 1,
         }
     }
 
@@ -151,6 +166,8 @@ pub enum GatewayError {
     /// Another file or directory that the settings name cannot be used.
     #[error("cannot use {}: {source}; correct it, or `{key}` in gateway.toml", path.display())]
     File { key: &'static str, path: PathBuf, source: io::Error },
+    #[error("cannot start a thread: {0}; raise the limits of this process")]
+    Thread(io::Error),
     /// The process inherited a socket with the same port but another address.
     #[error(
         "cannot listen on {wanted}: this process was given a socket at {address}, which has the port. Write {wanted} as \

@@ -14,6 +14,7 @@ use tokio_util::task::TaskTracker;
 use tokio_util::task::task_tracker::TaskTrackerToken;
 
 use super::access_log::AccessLog;
+use super::budget::{Budget, Charge, Holder, Resource, Room};
 use super::gate::{Clock, Gates};
 use super::hints::Hints;
 use super::http::PathNames;
@@ -22,8 +23,9 @@ use super::mirrored::Mirrored;
 use super::page_checks::PageChecks;
 use super::pipes::Pipes;
 use super::records::Records;
-use super::route::CarriedRoute;
+use super::route::{CarriedRoute, Refusal};
 use super::settings::{GatewaySettings, Listen};
+use super::threads::Threads;
 use super::under_cut::UnderCut;
 
 /// The routes that a gateway serves.
@@ -42,6 +44,8 @@ pub(super) struct GatewayState {
     pub(super) clock: Clock,
     /// Reports the state of the packet-filter fence, if there is one.
     pub(super) kernel_gate: OnceLock<KernelGateShown>,
+    pub(super) budget: Arc<Budget>,
+    pub(super) threads: Threads,
     /// The number of open client connections.
     pub(super) carrying: AtomicUsize,
     pub(super) connections: TaskTracker,
@@ -113,7 +117,22 @@ impl RoutesFrom {
 /// A client connection's slot under the connection limit. A shutdown waits until it is dropped.
 pub(super) struct ConnectionSlot {
     pub(super) shared: Arc<GatewayState>,
+    /// Cancelled when the connection must give way.
+    pub(super) cut: CancellationToken,
+    pub(super) charge: Charge,
     _tracked: TaskTrackerToken,
+}
+
+impl ConnectionSlot {
+    /// Exchanges the slot for one of the client that a PROXY header has named.
+    pub(super) fn pass_to(self, holder: Holder, route: &CarriedRoute) -> Option<Self> {
+        if self.charge.share.holder == holder {
+            return Some(self);
+        }
+        let (shared, _tracked) = (Arc::clone(&self.shared), self.shared.connections.token());
+        drop(self);
+        shared.admit(holder, route)
+    }
 }
 
 impl Drop for ConnectionSlot {
@@ -168,18 +187,35 @@ impl GatewayState {
         self.routes.send_replace(Arc::new(routes));
     }
 
-    /// Reserves a slot for a client connection, or returns `None` at the limit.
-    pub(super) fn admit(self: &Arc<Self>) -> Option<ConnectionSlot> {
-        let place =
-            || ConnectionSlot { shared: Arc::clone(self), _tracked: self.connections.token() };
-        self.try_increment(&self.carrying).then(place)
+    /// Reserves a slot for a client connection, or counts a refusal.
+    pub(super) fn admit(
+        self: &Arc<Self>,
+        holder: Holder,
+        route: &CarriedRoute,
+    ) -> Option<ConnectionSlot> {
+        let share = self.budget.share(holder);
+        if !(share.has_memory_left()
+            && share.take_one(Resource::Connections, self.connection_room(), &self.carrying))
+        {
+            self.count_failed(route);
+            if route.refused(Refusal::Limit) {
+                let why = self.budget.complaint().unwrap_or_default();
+                tracing::warn!(route = %route.name, "refuses clients: {why}. Block that address, or raise the limit");
+            }
+            return None;
+        }
+        let cut = CancellationToken::new();
+        let charge = Charge::of_connection(share, cut.clone());
+        Some(ConnectionSlot {
+            shared: Arc::clone(self),
+            cut,
+            charge,
+            _tracked: self.connections.token(),
+        })
     }
 
-    /// Increments `connections` unless it is at the limit, and returns whether it did.
-    pub(super) fn try_increment(&self, connections: &AtomicUsize) -> bool {
-        let most = self.settings.load().connections;
-        let more = |now: usize| (now < most).then_some(now + 1);
-        connections.try_update(Ordering::Relaxed, Ordering::Relaxed, more).is_ok()
+    pub(super) fn connection_room(&self) -> Room {
+        Room::of_connections(self.settings.load().connections)
     }
 
     /// Returns the held groups whose requests have finished on all of their routes, each with the ID of its hold.

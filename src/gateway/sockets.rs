@@ -66,6 +66,10 @@ pub(super) struct Bind {
 pub(super) fn bind(address: SocketAddr, how: Bind) -> io::Result<TcpListener> {
     let socket = Socket::new(Domain::for_address(address), Type::STREAM, Some(Protocol::TCP))?;
     socket.set_reuse_address(true)?;
+    if address.is_ipv6() {
+        // `[::]` includes IPv4, whatever `net.ipv6.bindv6only` says.
+        socket.set_only_v6(false)?;
+    }
     match (how.free, address) {
         (true, SocketAddr::V4(_)) => socket.set_freebind_v4(true)?,
         (true, SocketAddr::V6(_)) => socket.set_freebind_v6(true)?,

@@ -50,8 +50,7 @@ pub struct TlsProbe {
     /// Whether the certificate must be valid for that name and issued by a trusted CA.
     #[serde(default)]
     pub tls_verify: bool,
-    /// Minimum remaining validity of the leaf certificate, in whole days. With zero, it only must
-    /// not have expired.
+    /// An alarm is raised this many days before the leaf certificate expires.
     pub days: u32,
     /// The only trusted CAs, as PEM or as the absolute path of a PEM file on each node. If empty,
     /// the node's system CAs are used.

@@ -5,6 +5,7 @@ pub(crate) mod files;
 pub(crate) mod lease;
 pub mod life;
 pub(crate) mod parts;
+mod pauses;
 pub(crate) mod relay;
 mod renewal;
 pub(crate) mod stored;
@@ -23,7 +24,6 @@ use biplane_kernel::controller::RouteTable;
 use biplane_kernel::lease::LeaseEntry;
 use biplane_model::{GroupName, Incarnation};
 use biplane_net::identity::Current;
-use biplane_net::outbound::Outbound;
 use tokio::sync::{mpsc, watch};
 use tokio::time::timeout;
 use tokio_util::sync::CancellationToken;
@@ -210,11 +210,10 @@ impl RunningGateway {
         else {
             return self.not_renewed.set(None);
         };
-        let outbound = Outbound::new(self.gateway.names(), None);
         let renewal = Renewal {
             settings,
             account: challenges.account,
-            outbound,
+            names: self.gateway.names(),
             fault: self.not_renewed.clone(),
         };
         self.renewal = Some(CancellableTask::start(renewal.run(first)));

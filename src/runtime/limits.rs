@@ -322,6 +322,10 @@ pub const PATHS_AT_ONCE: usize = 32;
 /// Interval between two checks of a public endpoint, a name server, a notification receiver or a
 /// host name, while they pass.
 pub const RARE_CHECK_EVERY: Duration = Duration::from_secs(20);
+/// Interval at which a controller reads the end of the certificates that `tls` checks see.
+pub const CERTIFICATE_ENDS_EVERY: Duration = Duration::from_secs(60);
+/// Maximum number of those that it reports. A further one gets its alarm when another is renewed.
+pub const ENDING_CERTIFICATES: usize = 100;
 /// Maximum number of public endpoints that a controller checks for readiness.
 pub const PUBLIC_ENDPOINTS_CHECKED: usize = 200;
 /// A secondary DNS server whose serial lags for this long counts as not following.

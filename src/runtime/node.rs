@@ -453,14 +453,15 @@ async fn start_api(
         listen: address,
         tls: Some(parts.certificates.api.clone()),
         company_tls: parts.console.as_ref().map(|console| console.tls.clone()),
-        check_token: Arc::new(move |token, now| tokens.get().check(token, now)),
+        check_token: Arc::new(move |hash, now| tokens.get().check(hash, now)),
+        own: parts.certificates.own.clone(),
         has_token: Arc::new(move |name| named.get().has(name)),
         hash_token: token_hash,
         check_certificate: check_certificate_against_log(
             Arc::clone(&parts.check_certificate),
             shell.view(),
         ),
-        sso: parts.secrets.single_sign_on(parts.certificates.own.clone(), names),
+        sso: parts.secrets.single_sign_on(names),
         read_config: Arc::new(read_config),
         with_members_of: biplane_config::with_members_of,
         limits: api::Limits {

@@ -580,6 +580,18 @@ tests:
       - expr: count by (alertname, severity) (ALERTS{alertname="BiplaneAgent",alertstate="firing"})
         eval_time: 7m
         exp_samples: [{ labels: '{alertname="BiplaneAgent",severity="page"}', value: 1 }]
+  - name: BiplaneGatewayFull
+    interval: 15s
+    input_series:
+      - { series: 'biplane_alarms{job="biplane",instance="a",kind="gateway-full"}', values: '0x20 1x300' }
+      - { series: 'biplane_quorum{job="biplane",instance="a"}', values: '1x400' }
+    promql_expr_test:
+      - expr: count by (alertname, severity) (ALERTS{alertname="BiplaneGatewayFull",alertstate="firing"})
+        eval_time: 4m
+        exp_samples: []
+      - expr: count by (alertname, severity) (ALERTS{alertname="BiplaneGatewayFull",alertstate="firing"})
+        eval_time: 6m
+        exp_samples: [{ labels: '{alertname="BiplaneGatewayFull",severity="ticket"}', value: 1 }]
   - name: BiplaneLogins
     interval: 15s
     input_series:

@@ -298,6 +298,7 @@ part programs $CAMPAIGNS alone 'build tools' tests/campaign users programs --bin
 part slowdowns $CAMPAIGNS alone 'build tools' tests/campaign slowdowns 2 20 --binary "$biplane"
 part mediawiki $CAMPAIGNS alone 'build tools' tests/campaign production mediawiki --moves 4 --binary "$biplane"
 part long-overlap $CAMPAIGNS alone 'build tools' tests/campaign production overlap 19 --binary "$biplane"
+part flood $CAMPAIGNS alone 'build tools' tests/campaign production flood 120 --binary "$biplane"
 part gitea-hooks $CAMPAIGNS alone 'build tools' tests/campaign production gitea hooks --binary "$biplane"
 part standby $CAMPAIGNS alone 'build tools' tests/campaign production standby --binary "$biplane"
 part on-call $CAMPAIGNS alone 'build tools' tests/campaign production on-call --binary "$biplane"

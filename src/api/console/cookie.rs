@@ -1,19 +1,15 @@
-//! The cookies that hold a console's token or ticket. Controllers store no sessions, so the cookies
-//! work at each of them, even without a quorum.
+//! The cookies of a console.
 
 use std::time::Duration;
 
+use axum::http::uri::Authority;
 use axum::http::{HeaderMap, HeaderValue, header};
 use cookie::{Cookie, SameSite};
 
-use crate::limits::{COOKIE_BYTES, LOGIN_FLOW_LASTS, LOGIN_LASTS};
-use crate::oidc::is_ticket;
+use crate::limits::{COOKIE_BYTES, LOGIN_FLOW_LASTS};
 
-/// The cookie name. With the `__Host-` prefix, browsers accept it only over TLS and never send it
-/// to another host.
+/// With the `__Host-` prefix, browsers accept a cookie only over TLS and never send it to another host.
 const NAME: &str = "__Host-biplane";
-/// The cookies over which a long ticket is spread.
-const TICKET_NAMES: [&str; 3] = [NAME, "__Host-biplane-2", "__Host-biplane-3"];
 /// The cookie with the secret of a single sign-on login that is under way.
 const FLOW_NAME: &str = "__Host-biplane-login";
 
@@ -25,35 +21,34 @@ fn value(headers: &HeaderMap, name: &str) -> Option<String> {
     Some(found.value().to_owned()).filter(|value| !value.is_empty())
 }
 
-/// Returns the token or ticket in a request's cookies, if there is a readable one.
-pub(crate) fn token(headers: &HeaderMap) -> Option<String> {
-    let joined: String = TICKET_NAMES.iter().map_while(|name| value(headers, name)).collect();
-    if is_ticket(&joined) {
-        return Some(joined);
-    }
-    String::from_utf8(hex::decode(value(headers, NAME)?).ok()?).ok()
+/// Returns the names of the cookies over which a session is spread. They have the port, so that two
+/// consoles on one host do not replace each other's.
+fn names(request: &HeaderMap) -> [String; 3] {
+    let host = request.get(header::HOST).and_then(|it| Authority::try_from(it.as_bytes()).ok());
+    let port = host.and_then(|it| it.port_u16()).unwrap_or(443);
+    ["", "-2", "-3"].map(|part| format!("{NAME}-{port}{part}"))
 }
 
-/// Returns the `Set-Cookie` header for this token. The token is hex-encoded, because it may contain
-/// characters that cookies cannot.
-pub(super) fn set(token: &str) -> HeaderValue {
-    header_of(NAME, SameSite::Strict, &hex::encode(token), LOGIN_LASTS)
+/// Returns the text of the session in a request's cookies.
+pub(crate) fn session(request: &HeaderMap) -> Option<String> {
+    request.get(header::COOKIE)?;
+    let joined: String = names(request).iter().map_while(|name| value(request, name)).collect();
+    Some(joined).filter(|it| !it.is_empty())
 }
 
-/// Returns the `Set-Cookie` headers for a valid ticket. They also remove the rest of a longer one.
-pub(super) fn set_ticket(ticket: &str, lasts: Duration) -> [HeaderValue; 3] {
-    let mut rest = ticket;
-    TICKET_NAMES.map(|name| {
+/// Returns the `Set-Cookie` headers for a session. They also remove the rest of a longer one.
+pub(super) fn set(request: &HeaderMap, session: &str, lasts: Duration) -> [HeaderValue; 3] {
+    let mut rest = session;
+    names(request).map(|name| {
         let part;
         (part, rest) = rest.split_at(rest.len().min(COOKIE_BYTES));
-        header_of(name, SameSite::Strict, part, lasts)
+        header_of(&name, SameSite::Strict, part, lasts)
     })
 }
 
-/// Returns the `Set-Cookie` header that ends the login. The other cookies of a ticket are useless
-/// without the first.
-pub(crate) fn clear() -> HeaderValue {
-    header_of(NAME, SameSite::Strict, "", Duration::ZERO)
+/// Returns the `Set-Cookie` header that removes a session. Its other cookies are useless without the first.
+pub(crate) fn clear(request: &HeaderMap) -> HeaderValue {
+    header_of(&names(request)[0], SameSite::Strict, "", Duration::ZERO)
 }
 
 /// Returns the secret of the single sign-on login that this browser has begun.
@@ -82,36 +77,33 @@ mod tests {
     use proptest::prelude::*;
 
     use super::*;
-    use crate::limits::TICKET_BYTES;
+    use crate::limits::{LOGIN_LASTS, TICKET_BYTES};
 
-    fn read(line: &[u8]) -> Option<String> {
-        token(&HeaderMap::from_iter([(header::COOKIE, HeaderValue::from_bytes(line).ok()?)]))
+    fn at(host: &'static str) -> HeaderMap {
+        HeaderMap::from_iter([(header::HOST, HeaderValue::from_static(host))])
+    }
+
+    fn read(host: &'static str, line: &[u8]) -> Option<String> {
+        let mut request = at(host);
+        request.insert(header::COOKIE, HeaderValue::from_bytes(line).ok()?);
+        session(&request)
     }
 
     #[test]
-    fn token_is_read_only_from_well_formed_cookie() {
-        assert_eq!(read(b"a=\xff;__Host-biplane=6162 ; b=2").as_deref(), Some("ab"));
-        for line in ["__Host-biplane=", "__Host-biplane=616", "__Host-biplane=zz", "biplane=61"] {
-            assert_eq!(read(line.as_bytes()), None, "{line}");
-        }
+    fn each_port_has_its_own_cookie() {
+        let line = b"a=\xff;__Host-biplane-443=one ; __Host-biplane-7400=two; __Host-biplane-7401=";
+        let found = ["a.test", "[::1]:7400", "a.test:7401"].map(|host| read(host, line));
+        assert_eq!(found, [Some("one".to_owned()), Some("two".to_owned()), None]);
     }
 
     proptest! {
         #[test]
-        fn ticket_of_any_length_fits_cookies_that_browsers_keep(length in 0..=TICKET_BYTES - 6) {
-            let ticket = format!("bpt_a.{}", "b".repeat(length));
-            let headers = set_ticket(&ticket, LOGIN_LASTS);
+        fn session_of_any_length_fits_cookies_that_browsers_keep(length in 1..=TICKET_BYTES) {
+            let text = "b".repeat(length);
+            let headers = set(&at("a.test:65535"), &text, LOGIN_LASTS);
             prop_assert!(headers.iter().all(|header| header.len() <= 4_096));
             let cookies = headers.iter().map(|it| it.to_str().unwrap().split(';').next().unwrap());
-            prop_assert_eq!(read(cookies.collect::<Vec<_>>().join("; ").as_bytes()), Some(ticket));
-        }
-
-        #[test]
-        fn token_round_trips_and_arbitrary_cookie_does_not_panic(token in ".{1,80}", noise in any::<Vec<u8>>()) {
-            let header = set(&token);
-            let cookie = header.as_bytes().split(|byte| *byte == b';').next().unwrap();
-            prop_assert_eq!(read(cookie), Some(token));
-            read(&[b"__Host-biplane=", &noise[..]].concat());
+            prop_assert_eq!(read("a.test:65535", cookies.collect::<Vec<_>>().join("; ").as_bytes()), Some(text));
         }
     }
 }

@@ -12,14 +12,16 @@ use biplane_model::{AccessRole, GroupName, Principal, PrincipalName, TeamName, W
 use serde::{Deserialize, Serialize};
 
 use super::cookie;
+use super::session::{self, Credential, Login, Session};
 use crate::admit::{
-    Peer, authenticate, has_token, owner_of, presented_token, reject_login, wait_for_local_state,
+    KeyRule, Peer, authenticate, bearer, has_token, reject_login, wait_for_local_state,
 };
 use crate::command::rendered;
 use crate::extract::Payload;
-use crate::limits::LOGIN_BYTES;
-use crate::oidc::{check_ticket, is_ticket};
+use crate::limits::{LOGIN_BYTES, LOGIN_LASTS};
 use crate::problem::{Problem, ProblemKind};
+use crate::read::internal;
+use crate::signing::after;
 use crate::site::refuse_foreign;
 use crate::{ApiState, scope};
 
@@ -60,37 +62,68 @@ pub struct Whoami {
     pub now: Option<WallTime>,
 }
 
-/// Describes the owner of a token or ticket.
-pub(crate) fn whoami_of(state: &ApiState, principal: Principal, token: Option<&str>) -> Whoami {
+/// Describes the owner of a credential, whose use may end earlier, at `session_ends`.
+pub(crate) fn whoami_of(
+    state: &ApiState,
+    principal: Principal,
+    credential: &Credential,
+    session_ends: Option<WallTime>,
+) -> Whoami {
     let Principal { name, role, groups, teams } = scope::resolved(state, principal);
-    let ticket = token.filter(|token| is_ticket(token));
-    let expires = match ticket {
-        Some(ticket) => check_ticket(state, ticket).ok().map(|ticket| ticket.expires),
-        None => (state.backend.view().borrow().as_ref())
-            .and_then(|view| view.ledger.tokens().get(&name)?.expires),
+    let (own_end, sso) = match credential {
+        Credential::Person(ticket) => (Some(ticket.expires), true),
+        Credential::Token(_) => {
+            let view = state.backend.view().borrow().clone();
+            (view.and_then(|view| view.ledger.tokens().get(&name)?.expires), false)
+        }
     };
-    let now = Some(state.backend.wall());
-    Whoami { name, role, groups, teams, expires, certificate: false, sso: ticket.is_some(), now }
+    let expires = own_end.into_iter().chain(session_ends).min();
+    Whoami {
+        name,
+        role,
+        groups,
+        teams,
+        expires,
+        certificate: false,
+        sso,
+        now: Some(state.backend.wall()),
+    }
 }
 
-/// Builds the response that stores a valid token or ticket in the browser.
+/// Builds the response that gives a browser a new session and its key.
 pub(crate) fn logged_in(
     state: &ApiState,
-    token: &str,
+    request: &HeaderMap,
+    login: Login,
     principal: Principal,
 ) -> Result<Response, Problem> {
-    let who = whoami_of(state, principal, Some(token));
+    let mut entropy = [0; 32];
+    getrandom::fill(&mut entropy).map_err(|error| internal(&error.to_string()))?;
+    let key = hex::encode(entropy);
+    let mut response = with_cookie(state, request, login, principal, &key)?;
+    response.headers_mut().extend(key.try_into().ok().map(|key| (session::KEY, key)));
+    Ok(response)
+}
+
+fn with_cookie(
+    state: &ApiState,
+    request: &HeaderMap,
+    login: Login,
+    principal: Principal,
+    key: &str,
+) -> Result<Response, Problem> {
+    let who = whoami_of(state, principal, &login.credential, Some(login.expires));
     let mut response = rendered(StatusCode::OK, &who)?;
-    let cookies = if who.sso {
-        let left = who.expires.zip(who.now).map_or(0, |(until, now)| until.0.saturating_sub(now.0));
-        cookie::set_ticket(token, Duration::from_millis(left)).to_vec()
-    } else {
-        vec![cookie::set(token)]
-    };
-    for cookie in cookies {
+    let left = Duration::from_millis(login.expires.0.saturating_sub(state.backend.wall().0));
+    for cookie in cookie::set(request, &Session::sign(state, login, key)?, left) {
         response.headers_mut().append(header::SET_COOKIE, cookie);
     }
     Ok(response)
+}
+
+/// Returns the session by which a request authenticates.
+fn session_of(state: &ApiState, headers: &HeaderMap) -> Option<Session> {
+    Session::of(state, headers).filter(|_| !headers.contains_key(header::AUTHORIZATION))?.ok()
 }
 
 /// `GET /v1/whoami`.
@@ -100,7 +133,16 @@ pub(crate) async fn whoami(
     Extension(peer): Extension<Peer>,
     headers: HeaderMap,
 ) -> Result<Response, Problem> {
-    let mut who = whoami_of(&state, principal, presented_token(&headers).as_deref());
+    if let Some(Session { login, .. }) = session_of(&state, &headers) {
+        return rendered(
+            StatusCode::OK,
+            &whoami_of(&state, principal, &login.credential, Some(login.expires)),
+        );
+    }
+    let token = bearer(&headers).ok().flatten().unwrap_or_default();
+    let credential = Credential::of_bearer(&state, token)
+        .map_err(|why| reject_login(&state, Some(&peer), why))?;
+    let mut who = whoami_of(&state, principal, &credential, None);
     if !has_token(&headers) {
         who.certificate = true;
         who.expires = peer.certified.and_then(|(_, until)| until);
@@ -119,16 +161,19 @@ pub(crate) async fn state(
         return Ok(StatusCode::NO_CONTENT.into_response());
     }
     wait_for_local_state(&state).await?;
-    let principal = authenticate(&state, &headers, Some(&peer));
+    let principal = authenticate(&state, &headers, Some(&peer), KeyRule::Required);
     let principal = principal.map_err(|why| reject_login(&state, Some(&peer), why))?;
-    // Renew the cookie of the read-only role `viewer`, so that a wall display stays logged in.
+    // Renew the session of the read-only role `viewer`, so that a wall display stays logged in.
     // Roles that can make changes must log in again, and so must the holder of a ticket.
-    let renewed = cookie::token(&headers).filter(|_| principal.role == AccessRole::Viewer);
-    let renewed =
-        renewed.filter(|it| !is_ticket(it) && !headers.contains_key(header::AUTHORIZATION));
-    let mut response = whoami(State(state), Extension(principal), Extension(peer), headers).await?;
-    response.headers_mut().extend(renewed.map(|token| (header::SET_COOKIE, cookie::set(&token))));
-    Ok(response)
+    if principal.role == AccessRole::Viewer
+        && let Some(Session { login, .. }) = session_of(&state, &headers)
+        && matches!(login.credential, Credential::Token(_))
+        && let Some(key) = session::key(&headers)
+    {
+        let login = Login { expires: after(state.backend.wall(), LOGIN_LASTS), ..login };
+        return with_cookie(&state, &headers, login, principal, key);
+    }
+    whoami(State(state), Extension(principal), Extension(peer), headers).await
 }
 
 /// `POST /v1/login`.
@@ -156,17 +201,25 @@ pub(crate) async fn login(
         }
     };
     let next = "check the token, or ask an admin for one: `biplane token create`";
-    let principal = owner_of(&state, &token).map_err(|why| refuse(why, next))?;
+    let credential = Credential::of_bearer(&state, &token).map_err(|why| refuse(why, next))?;
+    let principal = credential.owner(&state).map_err(|why| refuse(why, next))?;
     if principal.role == AccessRole::Gateway {
         let why = format!("`{}` is a token for gateways, and opens no console", principal.name);
         let next = "use the token of a viewer, a proposer, an operator or an admin";
         return Err(Problem::new(ProblemKind::Forbidden, why, next));
     }
-    logged_in(&state, &token, principal)
+    logged_in(&state, &headers, Login::begin(&state, credential)?, principal)
 }
 
 /// `POST /v1/logout`.
-pub(crate) async fn logout(headers: HeaderMap) -> Result<Response, Problem> {
+pub(crate) async fn logout(
+    State(state): State<Arc<ApiState>>,
+    headers: HeaderMap,
+) -> Result<Response, Problem> {
     refuse_foreign(&axum::http::Method::POST, &headers)?;
-    Ok((StatusCode::NO_CONTENT, [(header::SET_COOKIE, cookie::clear())]).into_response())
+    wait_for_local_state(&state).await?;
+    if let Some(Ok(session)) = Session::of(&state, &headers) {
+        session.login.end(&state).await;
+    }
+    Ok((StatusCode::NO_CONTENT, [(header::SET_COOKIE, cookie::clear(&headers))]).into_response())
 }

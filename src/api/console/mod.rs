@@ -6,6 +6,8 @@ pub(super) mod files;
 pub(super) mod links;
 pub(super) mod login;
 pub(super) mod overview;
+pub(super) mod passes;
+pub(super) mod session;
 mod topology;
 
 use std::sync::Arc;
@@ -25,6 +27,10 @@ pub(super) struct Console {
     /// A separate request limit, so that consoles never use up the permits of gateways.
     pub(super) requests: Arc<Semaphore>,
     links: links::Links,
+    used_passes: passes::UsedPasses,
+    logouts: session::OwnLogouts,
+    /// Limits the logouts that wait for a quorum.
+    unlogged: Arc<Semaphore>,
     overviews: overview::Overviews,
 }
 
@@ -33,6 +39,9 @@ impl Console {
         Self {
             requests: Arc::new(Semaphore::new(limits.console_requests)),
             links: links::Links::default(),
+            used_passes: passes::UsedPasses::default(),
+            logouts: session::OwnLogouts::default(),
+            unlogged: Arc::new(Semaphore::new(crate::limits::UNLOGGED_LOGOUTS)),
             overviews: overview::Overviews::start(backend, limits, end),
         }
     }
@@ -42,7 +51,7 @@ impl Console {
 /// a path that only consoles use.
 pub(super) fn is_console(path: &str, headers: &HeaderMap) -> bool {
     headers.contains_key(super::site::FETCH_SITE)
-        || cookie::token(headers).is_some()
+        || cookie::session(headers).is_some()
         || path == "/"
         || ["/console/", "/v1/overview"].iter().any(|start| path.starts_with(start))
 }

@@ -20,6 +20,7 @@ use crate::admit::Peer;
 use crate::command::rendered;
 use crate::console::cookie;
 use crate::console::login::logged_in;
+use crate::console::session::{Credential, Login};
 use crate::extract::Payload;
 use crate::limits::BODY_BYTES;
 use crate::problem::{Problem, ProblemKind};
@@ -104,7 +105,9 @@ pub(crate) async fn finish(
     let account = sso.provider.finish_code_flow(&flow, &body.code).await;
     let account = account.map_err(|error| failed(&state, &peer, error))?;
     let ticket = issue(&state, sso, &account)?;
-    let mut response = logged_in(&state, &ticket.sign(&sso.own.get())?, ticket.principal)?;
+    let (principal, login) =
+        (ticket.principal.clone(), Login::begin(&state, Credential::Person(ticket))?);
+    let mut response = logged_in(&state, &headers, login, principal)?;
     response.headers_mut().append(header::SET_COOKIE, cookie::set_flow(None));
     Ok(response)
 }

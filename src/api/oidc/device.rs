@@ -15,6 +15,7 @@ use super::{failed, issue, ready};
 use crate::admit::Peer;
 use crate::command::rendered;
 use crate::console::login::whoami_of;
+use crate::console::session::Credential;
 use crate::extract::Payload;
 use crate::limits::BODY_BYTES;
 use crate::problem::Problem;
@@ -108,8 +109,9 @@ pub(crate) async fn finish(
         Polled::SlowDown => DeviceLoginState::SlowDown,
         Polled::Done(account) => {
             let issued = issue(&state, sso, &account)?;
-            let ticket = issued.sign(&sso.own.get())?;
-            let who = whoami_of(&state, issued.principal, Some(&ticket));
+            let ticket = issued.sign(&state.own.get())?;
+            let who =
+                whoami_of(&state, issued.principal.clone(), &Credential::Person(issued), None);
             DeviceLoginState::Done { ticket, who }
         }
     };

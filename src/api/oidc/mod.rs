@@ -11,7 +11,6 @@ pub(super) mod device;
 mod discovery;
 mod http;
 mod id_token;
-pub(super) mod passes;
 mod provider;
 mod settings;
 #[cfg(test)]
@@ -21,13 +20,13 @@ mod ticket;
 use std::collections::BTreeMap;
 use std::fmt;
 use std::sync::Arc;
+use std::time::Duration;
 
 use axum::extract::State;
 use axum::response::Response;
 use biplane_kernel::controller::Action;
 use biplane_kernel::ledger::{PREVIOUS_RULESET, TokenChange};
 use biplane_model::{MemberName, PersonId, Principal};
-use biplane_net::identity::{Current, OwnCertificate};
 use biplane_net::outbound::Outbound;
 
 pub use device::{DeviceLogin, DeviceLoginBody, DeviceLoginState};
@@ -40,6 +39,7 @@ use super::caller::Caller;
 use super::command::command;
 use super::problem::{Problem, ProblemKind};
 use super::read::internal;
+use super::signing::{Signature, after, with_knowledge};
 use account::Account;
 use provider::{Provider, ProviderError};
 use ticket::Verifier;
@@ -51,8 +51,6 @@ pub type CurrentOutbound = Arc<dyn Fn() -> Outbound + Send + Sync>;
 pub struct SingleSignOn {
     settings: Arc<OidcSettings>,
     provider: Provider,
-    own: Current<Arc<OwnCertificate>>,
-    used_passes: passes::UsedPasses,
 }
 
 impl fmt::Debug for SingleSignOn {
@@ -63,13 +61,9 @@ impl fmt::Debug for SingleSignOn {
 
 impl SingleSignOn {
     /// Sends no request, so that a controller starts while the provider is down.
-    pub fn new(
-        settings: Arc<OidcSettings>,
-        own: Current<Arc<OwnCertificate>>,
-        outbound: CurrentOutbound,
-    ) -> Self {
+    pub fn new(settings: Arc<OidcSettings>, outbound: CurrentOutbound) -> Self {
         let provider = Provider::new(Arc::clone(&settings), outbound);
-        Self { settings, provider, own, used_passes: passes::UsedPasses::default() }
+        Self { settings, provider }
     }
 }
 
@@ -98,18 +92,22 @@ pub(super) fn check_ticket(state: &ApiState, text: &str) -> Result<Ticket, Strin
     with_verifier(state, |verifier| verifier.ticket(text))
 }
 
+/// Like [`check_ticket`], for a ticket within an authentic session.
+pub(super) fn check_person(state: &ApiState, ticket: Ticket) -> Result<Ticket, String> {
+    with_verifier(state, |verifier| verifier.still_valid(ticket))
+}
+
+/// Returns how long a single sign-on login lasts at most.
+pub(super) fn lifetime(state: &ApiState) -> Duration {
+    state.sso.as_ref().map_or(Duration::ZERO, |sso| sso.settings.lifetime)
+}
+
 fn with_verifier<T>(
     state: &ApiState,
     check: impl FnOnce(&Verifier<'_>) -> Result<T, ticket::TicketError>,
 ) -> Result<T, String> {
     let sso = state.sso.as_ref().ok_or(NOT_SET_UP)?;
-    let view = state.backend.view().borrow().clone();
-    let view = view.ok_or("this controller has not read its state yet")?;
-    let own = sso.own.get();
-    let now = state.backend.wall();
-    let verifier =
-        Verifier { settings: &sso.settings, trust: own.trust(), ledger: &view.ledger, now };
-    check(&verifier).map_err(|error| error.to_string())
+    with_knowledge(state, |known| check(&Verifier { settings: &sso.settings, known }))
 }
 
 /// Checks that this controller can log people in. It needs its own state, but no quorum.
@@ -147,9 +145,8 @@ fn issue(state: &ApiState, sso: &SingleSignOn, account: &Account) -> Result<Tick
     tracing::info!(%name, %role, ?subject, email = ?account.text("email"), "single sign-on login");
     Ok(Ticket {
         principal: Principal { name, role, groups, teams },
-        signer: view.member,
-        signed: now,
-        expires: ticket::after(now, settings.lifetime),
+        signature: Signature { signer: view.member, signed: now },
+        expires: after(now, settings.lifetime),
         logins_ended: view.ledger.logins_ended(account.person(settings)),
     })
 }
@@ -167,7 +164,7 @@ fn failed(state: &ApiState, peer: &Peer, error: ProviderError) -> Problem {
     }
 }
 
-fn refused(state: &ApiState, peer: &Peer, why: String) -> Problem {
+pub(super) fn refused(state: &ApiState, peer: &Peer, why: String) -> Problem {
     let problem = reject_login(state, Some(peer), why);
     let next = "log in again, or use a token".to_owned();
     if problem.status == 401 { Problem { next, ..problem } } else { problem }

@@ -10,15 +10,15 @@ use biplane_model::{
     AccessRole, GroupName, Incarnation, LedgerTime, MemberId, MemberName, Principal, PrincipalName,
     SiteName, WallTime,
 };
-use biplane_net::identity::{Authority, Issued, OwnCertificate, SignatureError, TlsFiles};
+use biplane_net::identity::{Authority, Issued, OwnCertificate, SignatureError};
 use proptest::prelude::*;
 use serde_json::{Value, json};
 
 use super::account::{Account, NoRole};
-use super::ticket::{Pass, Ticket, TicketError, Verifier, after};
+use super::ticket::{Ticket, TicketError, Verifier};
 use super::{Grant, OidcSettings};
-use crate::limits::PASS_LASTS;
-use crate::tests::fixture::view;
+use crate::signing::{self, Knowledge, Signature, StatementError, after};
+use crate::tests::fixture::{load, view};
 
 const HOUR: Duration = Duration::from_secs(3_600);
 const FAR: (i32, u8, u8) = (2200, 1, 1);
@@ -104,17 +104,6 @@ struct Site {
     now: WallTime,
 }
 
-fn load(authority: &Authority, issued: &Issued) -> OwnCertificate {
-    let dir = tempfile::tempdir().unwrap();
-    let write = |name: &str, text: &str| {
-        std::fs::write(dir.path().join(name), text).unwrap();
-        dir.path().join(name)
-    };
-    let ca = write("ca", &authority.issued.certificate);
-    let (certificate, key) = (write("crt", &issued.certificate), write("key", &issued.key));
-    OwnCertificate::read(&TlsFiles { ca, certificate, key }).unwrap()
-}
-
 fn controller(authority: &Authority, name: &str, until: (i32, u8, u8)) -> OwnCertificate {
     load(authority, &authority.issue_member("test", name, &[], until).unwrap())
 }
@@ -171,8 +160,7 @@ impl Site {
         let (role, groups) = (AccessRole::Operator, BTreeSet::new());
         Ticket {
             principal: Principal { name: person.name(["ann"]), role, groups, teams: [].into() },
-            signer: MemberId(1),
-            signed: self.now,
+            signature: Signature { signer: MemberId(1), signed: self.now },
             expires: after(self.now, 12 * HOUR),
             logins_ended: self.ledger.logins_ended(person),
         }
@@ -181,9 +169,7 @@ impl Site {
     fn verifier(&self) -> Verifier<'_> {
         Verifier {
             settings: &self.settings,
-            trust: self.a.trust(),
-            ledger: &self.ledger,
-            now: self.now,
+            known: Knowledge { trust: self.a.trust(), ledger: &self.ledger, now: self.now },
         }
     }
 
@@ -208,15 +194,24 @@ fn only_a_current_controller_with_its_own_certificate_signs_tickets() {
     let foreign = controller(&Authority::create("test").unwrap(), "a", FAR);
     for signer in [load(authority, &client), load(authority, &observer), foreign] {
         let refused = site.check(&ticket, &signer).unwrap_err();
-        assert!(matches!(refused, TicketError::NotAuthentic(SignatureError::Certificate(_))));
+        assert!(matches!(
+            refused,
+            TicketError::Statement(StatementError::NotAuthentic(SignatureError::Certificate(_)))
+        ));
     }
     let other_name = SignatureError::Signer("a.test.biplane".to_owned());
-    assert_eq!(site.check(&ticket, &controller(authority, "old", FAR)), Err(other_name.into()));
-    let by = |id| Ticket { signer: MemberId(id), ..site.ticket() };
-    assert_eq!(site.check(&by(9), &site.a), Err(TicketError::UnknownSigner));
+    assert_eq!(
+        site.check(&ticket, &controller(authority, "old", FAR)),
+        Err(StatementError::from(other_name).into())
+    );
+    let by = |id| Ticket {
+        signature: Signature { signer: MemberId(id), signed: site.now },
+        ..site.ticket()
+    };
+    assert_eq!(site.check(&by(9), &site.a), Err(StatementError::UnknownSigner.into()));
     assert_eq!(
         site.check(&by(3), &controller(authority, "w", FAR)),
-        Err(TicketError::UnknownSigner)
+        Err(StatementError::UnknownSigner.into())
     );
 }
 
@@ -228,14 +223,20 @@ fn ticket_outlives_its_certificate_but_not_the_configured_lifetime() {
     let endless = Ticket { expires: WallTime(u64::MAX), ..site.ticket() };
     site.now = after(site.now, 11 * HOUR);
     assert_eq!(site.check(&endless, &ending), Ok(()));
-    assert!(matches!(site.check(&site.ticket(), &ending), Err(TicketError::NotAuthentic(_))));
+    assert!(matches!(
+        site.check(&site.ticket(), &ending),
+        Err(TicketError::Statement(StatementError::NotAuthentic(_)))
+    ));
     site.now = after(site.now, HOUR);
     assert!(matches!(site.check(&endless, &ending), Err(TicketError::Expired(..))));
 
     let signed = after(site.now, HOUR);
     assert_eq!(
-        site.check(&Ticket { signed, ..endless }, &site.a),
-        Err(TicketError::FromTheFuture(signed))
+        site.check(
+            &Ticket { signature: Signature { signed, ..endless.signature }, ..endless },
+            &site.a
+        ),
+        Err(StatementError::FromTheFuture(signed).into())
     );
 }
 
@@ -260,14 +261,10 @@ fn change_of_the_provider_ends_its_tickets() {
 }
 
 #[test]
-fn pass_is_no_ticket_and_expires_first() {
-    let mut site = Site::new();
-    let pass = Pass { ticket: site.ticket(), to: MemberId(2), id: 7 };
-    let text = pass.sign(&site.a).unwrap();
-    assert_eq!(site.verifier().pass(&text), Ok(pass));
+fn statement_of_another_kind_is_no_ticket() {
+    let site = Site::new();
+    let text = signing::sign(&site.a, "bpp_", &site.ticket()).unwrap();
     assert!(site.verifier().ticket(&text.replacen("bpp_", "bpt_", 1)).is_err());
-    site.now = after(site.now, PASS_LASTS);
-    assert_eq!(site.verifier().pass(&text), Err(TicketError::PassExpired));
 }
 
 #[test]

@@ -15,13 +15,13 @@ use crate::alarm::{self, ReasonBody};
 use crate::command::{self, HintBody, ReportBody};
 use crate::config::{self, ConfigBody, ConfigDryRun, ConfigWish, ConfiguredBody};
 use crate::console::login::{self, LoginBody, Whoami};
+use crate::console::passes::{self, PassBody, Passes};
 use crate::console::{LoginLink, files, links, overview};
 use crate::events::{self, EventsBody};
 use crate::lifecycle::{self, FinishBody};
 use crate::limits::CONFIG_DIFF_BYTES;
 use crate::member::{self, MoveBody, ReplaceBody};
 use crate::oidc::browser::{self, CALLBACK, OidcBegun, OidcCodeBody, OidcOffer};
-use crate::oidc::passes::{self, PassBody, Passes};
 use crate::oidc::{self, DeviceLogin, DeviceLoginBody, DeviceLoginState, device};
 use crate::parties::{self, PartiesBody};
 use crate::paths;
@@ -72,7 +72,7 @@ pub(super) fn process() -> Vec<Route> {
             .answers(204, "Nobody is logged in.")
             .problems(&[401, 429, 503]),
         post("/v1/login", OPEN, login::login)
-            .about("Log in with a token or a one-time code. The answer sets a cookie that holds the token and works at every controller")
+            .about("Log in with a token or a one-time code. The answer sets a cookie with a session, and gives its key in `Biplane-Session-Key`. Later requests need both")
             .takes::<LoginBody>()
             .gives::<Whoami>(200, "Who is logged in.")
             .problems(&[400, 401, 403, 429, 503]),
@@ -81,9 +81,9 @@ pub(super) fn process() -> Vec<Route> {
             .gives::<LoginLink>(200, "The link.")
             .problems(&[422]),
         post("/v1/logout", OPEN, login::logout)
-            .about("Remove the cookie. The token stays valid")
-            .answers(204, "The cookie is removed.")
-            .problems(&[403]),
+            .about("End the session in the cookie at every controller. Its token stays valid")
+            .answers(204, "It has ended. Without a quorum, the other controllers learn that later.")
+            .problems(&[403, 503]),
         get("/v1/whoami", FOLLOW, login::whoami)
             .about("The name, role and groups of this token or certificate")
             .gives::<Whoami>(200, "Who it is."),
@@ -112,7 +112,7 @@ pub(super) fn single_sign_on() -> Vec<Route> {
             .answers(200, "The page.")
             .answers(304, "It has not changed."),
         post("/v1/login/oidc/finish", OPEN, browser::finish)
-            .about("Finish a browser's single sign-on login. The answer sets a cookie that holds a ticket")
+            .about("Finish a browser's single sign-on login. The answer gives a session, as that of POST /v1/login does")
             .takes::<OidcCodeBody>()
             .gives::<Whoami>(200, "Who is logged in.")
             .problems(&[400, 401, 403, 404, 429, 503]),
@@ -126,11 +126,11 @@ pub(super) fn single_sign_on() -> Vec<Route> {
             .gives::<DeviceLoginState>(200, "The ticket, or that the person has not finished.")
             .problems(&[400, 401, 403, 404, 429, 503]),
         post("/v1/login/passes", READ, passes::create)
-            .about("Create passes, each of which carries this single sign-on login to one controller, once")
+            .about("Create passes, each of which carries this session to one controller, once")
             .gives::<Passes>(200, "By the name of the controller.")
-            .problems(&[404, 422]),
+            .problems(&[422]),
         post("/v1/login/passes/redeem", OPEN, passes::redeem)
-            .about("Log in with a pass. The answer sets a cookie that holds a ticket")
+            .about("Log in with a pass. The answer gives a session, as that of POST /v1/login does")
             .takes::<PassBody>()
             .gives::<Whoami>(200, "Who is logged in.")
             .problems(&[400, 401, 403, 404, 429, 503]),

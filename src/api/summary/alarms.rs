@@ -156,6 +156,7 @@ const fn title(kind: AlarmKind) -> &'static str {
         AlarmKind::OutdatedFile => "Old controller addresses in a file",
         AlarmKind::Database => "Database not safely replicated",
         AlarmKind::UsersFail => "Users' requests fail",
+        AlarmKind::GatewayFull => "Gateway turns clients away",
         AlarmKind::PublicCertificate => "Certificate for users ends",
         AlarmKind::Answers => "Requests fail or are refused",
         AlarmKind::Work => "Absence raises no page",

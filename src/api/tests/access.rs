@@ -231,6 +231,7 @@ async fn new_token_reaches_kernel_as_hash() {
     };
     let expected = [
         Action::Token { name: name.clone(), change },
+        Action::Read,
         Action::Token { name, change: TokenChange::Revoke {} },
     ];
     assert_eq!(asked, expected);

@@ -1,4 +1,4 @@
-//! Tests of the server's support for consoles: the cookie, the headers, the stream and their
+//! Tests of the server's support for consoles: the headers, the stream and their
 //! separate limits.
 
 use std::net::SocketAddr;
@@ -9,20 +9,7 @@ use tokio::net::TcpStream;
 use super::fixture::*;
 use crate::Limits;
 
-const JSON: &str = "content-type: application/json";
 const BROWSER: &str = "sec-fetch-site: same-origin";
-
-async fn log_in(address: SocketAddr, body: &str) -> RawResponse {
-    bare_request(address, "POST", "/v1/login", &[JSON, BROWSER], body.as_bytes()).await
-}
-
-/// Logs in with this token, and returns the `Cookie` header that a browser would then send.
-async fn cookie(address: SocketAddr, token: &str) -> String {
-    let answer = log_in(address, &format!(r#"{{"token": "{token}"}}"#)).await;
-    let (cookie, rest) = answer.header("set-cookie").unwrap().split_once(';').unwrap();
-    assert_eq!(rest, " HttpOnly; SameSite=Strict; Secure; Path=/; Max-Age=43200");
-    format!("cookie: other=1; {cookie}")
-}
 
 /// An overview stream, and the text received from it so far.
 struct Console(TcpStream, String);
@@ -47,67 +34,6 @@ impl Console {
             self.1.push_str(&String::from_utf8_lossy(&piece[..count]));
         }
     }
-}
-
-#[tokio::test]
-async fn cookie_works_without_quorum_but_not_cross_site() {
-    let node = Node::with_table(4, "east");
-    let server = start(&node, Limits::default()).await;
-    *node.behind.lock().unwrap() = true;
-    let cookie = cookie(server.address, r"\ufeffshop-token\r\n").await;
-    let who = bare_request(server.address, "GET", "/v1/whoami", &[&cookie], b"").await.json();
-    assert_eq!((&who["role"], &who["groups"][0]), (&"operator".into(), &"shop".into()));
-    *node.behind.lock().unwrap() = false;
-    for (site, status) in [("same-origin", 204), ("same-site", 403), ("cross-site", 403)] {
-        let headers = [&cookie, JSON, &format!("sec-fetch-site: {site}")];
-        let path = "/v1/groups/shop/freeze";
-        let body = br#"{"on": true}"#;
-        assert_eq!(bare_request(server.address, "POST", path, &headers, body).await.status, status);
-        let logout = bare_request(server.address, "POST", "/v1/logout", &headers, b"").await;
-        let cleared = logout.header("set-cookie").is_some_and(|it| it.ends_with("Max-Age=0"));
-        assert_eq!((logout.status, cleared), (status, status == 204));
-        let body = format!(r#"{{"token": "{TOKEN}"}}"#);
-        let login = bare_request(server.address, "POST", "/v1/login", &headers, body.as_bytes());
-        assert_eq!(login.await.status == 403, status == 403);
-    }
-}
-
-#[tokio::test]
-async fn wrong_tokens_count_as_failed_logins_and_opening_the_page_does_not() {
-    let limits = Limits { failed_logins: 2, ..Limits::default() };
-    let server = start(&Node::with_table(4, "east"), limits).await;
-    for _ in 0..3 {
-        assert_eq!(bare_request(server.address, "GET", "/v1/login", &[], b"").await.status, 204);
-    }
-    log_in(server.address, r#"{"token": "gateway-token"}"#).await.problem(403);
-    log_in(server.address, &format!(r#"{{"token": "{}"}}"#, "x".repeat(2_000))).await.problem(413);
-    log_in(server.address, r#"{"token": "wrong"}"#).await.problem(401);
-    let old = ["cookie: __Host-biplane=78"];
-    let old = bare_request(server.address, "GET", "/v1/status", &old, b"").await;
-    assert!(old.status == 401 && old.header("set-cookie").unwrap().ends_with("Max-Age=0"));
-    log_in(server.address, r#"{"code": "wrong"}"#).await.problem(429);
-    cookie(server.address, TOKEN).await;
-}
-
-#[tokio::test]
-async fn cookie_is_renewed_only_for_the_read_only_role() {
-    let server = start(&Node::with_table(4, "east"), Limits::default()).await;
-    for (token, renewed) in [("viewer-token", true), ("operator-token", false)] {
-        let cookie = cookie(server.address, token).await;
-        let answer = bare_request(server.address, "GET", "/v1/login", &[&cookie], b"").await;
-        assert_eq!((answer.status, answer.header("set-cookie").is_some()), (200, renewed));
-    }
-}
-
-#[tokio::test]
-async fn login_link_works_once_and_cookie_cannot_create_one() {
-    let server = start(&Node::with_table(4, "east"), Limits::default()).await;
-    let link = request(server.address, "POST", "/v1/login/links", &[], b"").await.json();
-    let body = format!(r#"{{"code": {}}}"#, link["code"]);
-    assert_eq!(log_in(server.address, &body).await.json()["name"], "ann");
-    log_in(server.address, &body).await.problem(401);
-    let cookie = cookie(server.address, TOKEN).await;
-    bare_request(server.address, "POST", "/v1/login/links", &[&cookie], b"").await.problem(422);
 }
 
 #[tokio::test]

@@ -3,14 +3,16 @@
 //! The backend replaces a controller.
 
 use std::net::SocketAddr;
-use std::sync::{Arc, Mutex};
+use std::sync::{Arc, LazyLock, Mutex};
 use std::time::Duration;
 
 use biplane_kernel::controller::*;
 use biplane_kernel::ledger::{AuditPage, Cluster, Mode, Plane, Timing};
 use biplane_model::OnSwitch;
 use biplane_model::*;
-use biplane_net::identity::{ApiTls, Current, TokenError, Trust};
+use biplane_net::identity::{
+    ApiTls, Authority, Current, Issued, OwnCertificate, TlsFiles, TokenError, Trust,
+};
 use futures_util::FutureExt as _;
 use futures_util::future::BoxFuture;
 use tokio::net::TcpListener;
@@ -45,6 +47,7 @@ pub(in super::super) struct Node {
     pub(super) relayed: Mutex<Vec<u64>>,
     pub(super) hints: Mutex<Vec<DataPlaneHint>>,
     pub(super) failed_logins: Mutex<u32>,
+    pub(super) wall: Mutex<WallTime>,
     pub(super) queue_full: Mutex<bool>,
     pub(super) not_ready: Mutex<Option<String>>,
     /// Simulates a node that has just started and cannot catch up.
@@ -70,6 +73,7 @@ impl Node {
             relayed: Mutex::default(),
             hints: Mutex::default(),
             failed_logins: Mutex::default(),
+            wall: Mutex::new(WallTime(1_000_000)),
             queue_full: Mutex::default(),
             not_ready: Mutex::default(),
             behind: Mutex::default(),
@@ -152,7 +156,7 @@ impl Backend for Node {
     }
 
     fn wall(&self) -> WallTime {
-        WallTime(1_000_000)
+        *self.wall.lock().unwrap()
     }
 
     fn gateway(&self, report: GatewayReport) -> bool {
@@ -504,6 +508,23 @@ fn check_token(token: &str, _now: WallTime) -> Result<Principal, TokenError> {
     }
 }
 
+pub(in super::super) fn load(authority: &Authority, issued: &Issued) -> OwnCertificate {
+    let dir = tempfile::tempdir().unwrap();
+    let write = |name: &str, text: &str| {
+        std::fs::write(dir.path().join(name), text).unwrap();
+        dir.path().join(name)
+    };
+    let ca = write("ca", &authority.issued.certificate);
+    let (certificate, key) = (write("crt", &issued.certificate), write("key", &issued.key));
+    OwnCertificate::read(&TlsFiles { ca, certificate, key }).unwrap()
+}
+
+/// The certificate of the controller `a`.
+static OWN: LazyLock<Arc<OwnCertificate>> = LazyLock::new(|| {
+    let authority = Authority::create("test").unwrap();
+    Arc::new(load(&authority, &authority.issue_member("test", "a", &[], (2200, 1, 1)).unwrap()))
+});
+
 /// Accepts only the text `good`.
 fn read_config(text: &str) -> Result<(Cluster, Vec<String>), String> {
     let cluster = view(1, true).cluster.clone().expect("the fixture's view has settings");
@@ -525,8 +546,9 @@ pub(in super::super) fn settings(
         tls: tls.map(|server| {
             Current::new(ApiTls { chain: Arc::default(), server, trust: Trust::default() })
         }),
+        own: Current::new(Arc::clone(&OWN)),
         check_token: Arc::new(check_token),
-        has_token: Arc::new(|name| name.as_str() == "admin"),
+        has_token: Arc::new(|name| ["admin", "ci"].contains(&name.as_str())),
         hash_token: str::to_owned,
         check_certificate: Arc::new(|_| None),
         sso: None,

@@ -12,5 +12,6 @@ mod hostile;
 mod largest;
 mod reads;
 mod report_scope;
+mod sessions;
 mod watching;
 mod wire;

@@ -2,13 +2,12 @@
 
 use std::path::{Path, PathBuf};
 
-use biplane_gateway::Sockets;
+use biplane_gateway::{Sockets, scheduler};
 use biplane_io::telemetry::Metrics;
 use biplane_runtime::config::parse_gateway;
 use biplane_runtime::gateway::life::{self as gateway_life, GatewayStartOptions};
 use biplane_runtime::shutdown::stop_on_signals;
 use listenfd::ListenFd;
-use tokio::runtime::Builder;
 
 use crate::Context;
 use crate::exit::{Exit, Failure};
@@ -52,17 +51,6 @@ pub(crate) fn run(args: &GatewayArgs, context: &Context) -> Result<Exit, Failure
             .map_err(|error| Failure::failed(error.to_string(), ""))
     })?;
     Ok(Exit::Done)
-}
-
-/// On one processor, work stealing has only costs.
-fn scheduler() -> Builder {
-    if !std::thread::available_parallelism().is_ok_and(|processors| processors.get() == 1) {
-        return Builder::new_multi_thread();
-    }
-    // Finish a small batch of requests while it is in the processor's cache, before the next begins.
-    let mut builder = Builder::new_current_thread();
-    builder.max_io_events_per_tick(32).event_interval(256);
-    builder
 }
 
 /// Takes the sockets that systemd opened for this process (sd_listen_fds(3)), with their names from

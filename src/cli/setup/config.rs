@@ -264,7 +264,11 @@ async fn apply_to(
     let attended = stdin().is_terminal() && stderr().is_terminal();
     if !attended && !args.yes && !refused.removals.is_empty() {
         let listed = shown && plan.removals.as_ref() == Some(&refused.removals);
-        return Err(refused_removals("without a terminal or --yes, this command", &refused, listed));
+        return Err(refused_removals(
+            "without a terminal or --yes, this command",
+            &refused,
+            listed,
+        ));
     }
     // Ask even if the plan names an obstacle, because that may pass before the real request.
     if risky && attended && !args.yes {
@@ -485,8 +489,9 @@ mod tests {
         let long = vec!["a long sentence ".repeat(12) + "about shop"];
         let notes = long.clone();
         let plan = ConfigPlan { removals: Some(long.clone()), notes, ..plan(Vec::new()) };
-        let [listed, unlisted] = [true, false]
-            .map(|it| refused_removals(&unallowed(&long, &[], None), it).render(false));
+        let [listed, unlisted] = [true, false].map(|it| {
+            refused_removals("--no-removals", &unallowed(&long, &[], None), it).render(false)
+        });
         assert!(!listed.contains("shop") && unlisted.contains("ends:\n  a long"), "{unlisted}");
         let applied = done(&ConfiguredBody { version: 3, changed: true }, false);
         for text in [planned(&plan), listed, unlisted, applied] {

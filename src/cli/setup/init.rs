@@ -141,7 +141,10 @@ pub(crate) fn init_with_tokens(
     writer.secret("ca.key", &authority.issued.key)?;
     let admin = write_token(&writer, "token", &options.entropy[..32])?;
     let gateway = match gateway {
-        SharedGateway::Token => format!("gateway gateway {}\n", write_token(&writer, "gateway.token", &options.entropy[32..64])?),
+        SharedGateway::Token => format!(
+            "gateway gateway {}\n",
+            write_token(&writer, "gateway.token", &options.entropy[32..64])?
+        ),
         SharedGateway::None => String::new(),
     };
     let tokens = format!(

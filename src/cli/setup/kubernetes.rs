@@ -15,7 +15,8 @@ use biplane_net::identity::new_token;
 use biplane_runtime::clock::Clock;
 
 use super::init::{
-    InitError, InitOptions, InitReport, NewMember, SharedGateway, Writer, init_with_tokens, template_head,
+    InitError, InitOptions, InitReport, NewMember, SharedGateway, Writer, init_with_tokens,
+    template_head,
 };
 
 /// The name of the Helm release in the printed commands, and so in the addresses of a trial.

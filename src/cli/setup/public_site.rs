@@ -75,7 +75,8 @@ pub(super) struct SiteOptions {
 }
 
 fn major_version(text: &str) -> Result<u16, &'static str> {
-    text.parse().map_err(|_| "write only the major version, such as 15")
+    let major = text.parse().map_err(|_| "write only the major version, such as 15")?;
+    if major < 13 { Err("Biplane needs PostgreSQL 13 or later") } else { Ok(major) }
 }
 
 /// One of the three hosts.
@@ -262,7 +263,6 @@ alive = "1m"
 
     fn gateway_file(&self, host: &Host) -> String {
         let (site, access) = (&host.controller.site, self.access(host, "gateway.token"));
-        let any = if host.ip.is_ipv6() { "[::]" } else { "0.0.0.0" };
         let certificates = match self.options.acme {
             true => format!("acme = [\"{}\"]", self.address),
             false => {
@@ -285,13 +285,13 @@ site = "{site}"
 data_dir = "/var/lib/biplane-gateway"
 
 [[listen]]
-address = "{any}:80"
+address = "[::]:80"
 mode = "http"
 route = "web"
 redirect_to_https = true
 
 [[listen]]
-address = "{any}:443"
+address = "[::]:443"
 mode = "http"
 route = "web"
 {rules}{certificates}
@@ -484,6 +484,7 @@ mod tests {
             "--port 3000 --files /srv",
             "--port 443",
             "--port 1 --units a/b",
+            "--port 1 --units worker@",
             "--port 1 --units a --files /etc",
             "--port 1 --units a --files data",
         ] {

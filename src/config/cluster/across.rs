@@ -288,8 +288,8 @@ mod tests {
     #[test]
     fn text_at_the_limit_fits_a_log_entry_despite_escaping() {
         let most = PROPOSAL_BYTES - ENVELOPE_BYTES;
-        for sign in ["\"", "\n", "\u{202e}"] {
-            let begin = format!("{EXAMPLE}\n# {}", if sign == "\n" { "\n" } else { "" });
+        for sign in ["\"", "\t", "\u{202e}"] {
+            let begin = format!("{EXAMPLE}\n# ");
             let bytes = |text: &str| serde_json::to_string(text).unwrap().len() - 2;
             let room = most - bytes(&begin);
             let text =

@@ -90,7 +90,12 @@ fn served(section: &Section<'_>, groups: &Groups) -> BTreeSet<GroupName> {
             _ if groups.faulty.contains(&item.value) => {}
             _ => {
                 let what = format!("there is no group `{}`", item.value);
-                section.fault(&item.place, "groups", what, &groups.instead(section, &item.value, "groups"));
+                section.fault(
+                    &item.place,
+                    "groups",
+                    what,
+                    &groups.instead(section, &item.value, "groups"),
+                );
             }
         }
     }

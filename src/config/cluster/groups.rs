@@ -382,7 +382,12 @@ pub(super) fn read_group_list(
             None if groups.faulty.contains(&item.value) => {}
             None => {
                 let what = format!("there is no group `{}`", item.value);
-                section.fault(&item.place, key, what, &groups.instead(section, &item.value, "groups"));
+                section.fault(
+                    &item.place,
+                    key,
+                    what,
+                    &groups.instead(section, &item.value, "groups"),
+                );
             }
         }
     }

@@ -1,4 +1,4 @@
-// Requests to the controller that served this page. The browser adds the login cookie.
+// Requests to the controller that served this page. The browser adds the login's cookie, and this module its key.
 
 import { stop } from "./format.js";
 
@@ -12,6 +12,16 @@ export class Problem extends Error {
     super(hint ? `${stop(what)} Next: ${stop(hint)}` : stop(what));
     Object.assign(this, { status, detail, reason: reasons?.detail });
   }
+}
+
+/** The header with a login's key, and its place in localStorage. Other ports of this host get the cookie, but not the key. */
+const KEY = "Biplane-Session-Key";
+
+async function fetchWithKey(path, options) {
+  const key = localStorage.getItem(KEY);
+  const answer = await fetch(path, { ...options, headers: { ...options.headers, ...(key && { [KEY]: key }) } });
+  if (answer.headers.has(KEY)) localStorage.setItem(KEY, answer.headers.get(KEY));
+  return answer;
 }
 
 /** Throws a `Problem` if the response is an error. */
@@ -40,7 +50,7 @@ export async function send({ method = "POST", path, body, match, key, patience =
   if (method === "GET" || body?.dry_run) reading.add(request);
   try {
     const options = { method, headers, body: body && JSON.stringify(body), signal: request.signal };
-    const answer = await check(await fetch(path, options));
+    const answer = await check(await fetchWithKey(path, options));
     return answer.status === 204 ? null : await answer.json();
   } catch (error) {
     throw error instanceof Problem ? error : new Problem(0, { detail: "The controller did not answer" });
@@ -63,7 +73,7 @@ export function query(path, parameters) {
  * this function reports why the server refused the stream.
  */
 export async function stream(path, signal, take) {
-  const answer = await check(await fetch(path, { signal }));
+  const answer = await check(await fetchWithKey(path, { signal }));
   const reader = answer.body.pipeThrough(new TextDecoderStream()).getReader();
   let rest = "";
   for (let piece = await reader.read(); !piece.done; piece = await reader.read()) {

@@ -1,4 +1,4 @@
-// The login. The token goes into a cookie that no script can read.
+// The login. The token is exchanged for a session, and the browser does not keep it.
 
 import { get, send } from "./api.js";
 import { tell } from "./confirm.js";
@@ -29,7 +29,7 @@ async function attempt(way, work) {
 
 /** Completes a new login. A single sign-on login first goes to the other controllers. */
 async function enter(who) {
-  const trip = who.sso && await planTrip(false);
+  const trip = who.sso && await planTrip();
   if (trip && travel(trip)) return;
   admit(who);
   if (trip && tripNotice(trip)) tell(tripNotice(trip));
@@ -37,8 +37,7 @@ async function enter(who) {
 
 function admit(who) {
   loggedIn(who);
-  if (who.sso) refreshPasses();
-  else forgetPasses();
+  refreshPasses();
 }
 
 const logIn = body => attempt("token", async () => enter(await send({ path: "/v1/login", body, patience: 8000 })));
@@ -60,8 +59,8 @@ export async function start() {
   if (trip) {
     const error = await makeStop(trip);
     if (travel(trip)) return;
-    live.refusal = error?.message ?? (trip.out ? tripNotice(trip) : "");
-    if (!trip.out && tripNotice(trip)) tell(tripNotice(trip));
+    live.refusal = error?.message ?? "";
+    if (tripNotice(trip)) tell(tripNotice(trip));
   }
   try {
     const who = await get("/v1/login");
@@ -87,20 +86,17 @@ export async function renew() {
   }
 }
 
-/** Logs this browser out. With `everywhere`, ends all single sign-on logins of the person. */
+/** Ends this login at every controller. With `everywhere`, ends all single sign-on logins of the person. */
 export async function logOut(everywhere) {
-  let trip = null;
   try {
     await leave(async () => {
       if (everywhere) await send({ path: "/v1/logout/everywhere" });
-      else if (live.who.sso) trip = await planTrip(true);
       await send({ path: "/v1/logout", patience: 8000 });
     });
   } catch (error) {
     return tell(`You are still logged in. ${error.message}`);
   }
   forgetPasses();
-  if (trip && !travel(trip)) loggedOut(tripNotice(trip));
 }
 
 export function loginView() {

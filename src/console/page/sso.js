@@ -1,11 +1,10 @@
 // Single sign-on, and how a login gets to the other controllers.
 //
-// A cookie belongs to one host name, and browsers block cookies in requests to other sites. So after a login or a logout, the
+// A session belongs to one origin, and browsers block cookies in requests to other sites. So after a single sign-on login, the
 // browser makes a trip: it opens each other console for a moment, with a one-time pass in the URL fragment. A trip has:
 //   stops   [{ name, pass }] of the controllers that are left, beginning with the one whose page is open
 //   home    the controller to return to; without it, the trip ends at its last stop
 //   view    the fragment to show at the end
-//   out     true if the trip logs out
 //   missed  the controllers at which that failed
 
 import { get, send } from "./api.js";
@@ -58,35 +57,35 @@ export function forgetPasses() {
   passes = {};
 }
 
-const tripUrl = (name, trip) => `${sso.consoles.get(name)}/#trip=${encodeURIComponent(JSON.stringify(trip))}`;
-const hasOwnCookie = name => sso.consoles.has(name) && new URL(sso.consoles.get(name)).hostname !== location.hostname;
+const tripUrl = (origin, trip) => `${origin}/#trip=${encodeURIComponent(JSON.stringify(trip))}`;
 
 /** Opens another controller's console with a pass instead of following the link. The link itself holds no secret. */
 export function followWithPass(event, name) {
-  if (!passes[name] || !hasOwnCookie(name) || event.ctrlKey || event.metaKey || event.shiftKey) return;
+  const { origin } = event.currentTarget;
+  if (!passes[name] || origin === location.origin || event.ctrlKey || event.metaKey || event.shiftKey) return;
   event.preventDefault();
-  location.assign(tripUrl(name, { stops: [{ name, pass: passes[name] }], view: currentView() }));
+  location.assign(tripUrl(origin, { stops: [{ name, pass: passes[name] }], view: currentView() }));
 }
 
 const answers = name => fetch(`${sso.consoles.get(name)}/healthz`, { credentials: "omit", signal: AbortSignal.timeout(PATIENCE) })
   .then(answer => answer.ok, () => false);
 
 /** Plans a trip to the consoles that answer. It has no stops if this page is not one of the known consoles. */
-export async function planTrip(out) {
+export async function planTrip() {
   const names = [...sso.consoles.keys()];
   const home = names.find(name => sso.consoles.get(name) === location.origin);
-  const others = home ? names.filter(hasOwnCookie) : [];
+  const others = home ? names.filter(name => sso.consoles.get(name) !== location.origin) : [];
   const [up] = await Promise.all([Promise.all(others.map(answers)), others.length && refreshPasses()]);
   const reached = others.filter((name, place) => up[place] && passes[name]);
   const stops = reached.map(name => ({ name, pass: passes[name] }));
-  return { stops, home, out, view: currentView(), missed: others.filter(name => !reached.includes(name)) };
+  return { stops, home, view: currentView(), missed: others.filter(name => !reached.includes(name)) };
 }
 
 /** Leaves for the next stop, or for home. Returns false if the trip ends on this page. */
 export function travel(trip) {
   const next = trip.stops[0]?.name ?? trip.home;
   if (!sso.consoles.has(next) || sso.consoles.get(next) === location.origin) return false;
-  location.replace(tripUrl(next, trip));
+  location.replace(tripUrl(sso.consoles.get(next), trip));
   return true;
 }
 
@@ -95,8 +94,8 @@ export function takeTrip() {
   if (!location.hash.startsWith("#trip=")) return null;
   let trip = null;
   try {
-    const { stops, home, out, view, missed = [] } = JSON.parse(decodeURIComponent(location.hash.slice("#trip=".length)));
-    trip = { stops: [...stops].filter(Boolean), home, out, missed: [...missed], view: view.startsWith("#/") ? view : "#/" };
+    const { stops, home, view, missed = [] } = JSON.parse(decodeURIComponent(location.hash.slice("#trip=".length)));
+    trip = { stops: [...stops].filter(Boolean), home, missed: [...missed], view: view.startsWith("#/") ? view : "#/" };
   } catch {
     // A damaged link opens the first view.
   }
@@ -104,12 +103,11 @@ export function takeTrip() {
   return trip;
 }
 
-/** Uses the pass for this controller. A logout needs it too, so that no other site can log a person out. Returns the error, if any. */
+/** Uses the pass for this controller. Returns the error, if any. */
 export async function makeStop(trip) {
   const stop = trip.stops.shift();
   try {
     if (stop) await post("/v1/login/passes/redeem", { pass: stop.pass });
-    if (stop && trip.out) await post("/v1/logout");
   } catch (error) {
     trip.missed.push(stop.name);
     return error;
@@ -117,10 +115,9 @@ export async function makeStop(trip) {
 }
 
 /** Says which controllers a finished trip has missed, if any. */
-export function tripNotice({ home, out, missed }) {
+export function tripNotice({ home, missed }) {
   const names = missed.filter(name => sso.consoles.has(name));
   if (!home || !names.length) return "";
   const which = `${names.length > 1 ? "controllers" : "controller"} ${names.join(", ")}`;
-  return out ? `This browser may still be logged in at ${which}. To end all your logins, log in and choose "Log out everywhere".`
-    : `Your login did not get to ${which}. The links in the Cluster view carry it there later.`;
+  return `Your login did not get to ${which}. The links in the Cluster view carry it there later.`;
 }

@@ -6,7 +6,7 @@ use tokio::time::sleep;
 use super::follow::{quote_path, require_primary};
 use super::record::Phase;
 use super::session::{Cause, Failure, Session, host_of, quote};
-use super::{Mysql, POLL, promote};
+use super::{Mysql, POLL, kept, promote};
 use crate::engine::EngineError;
 
 /// The error with which a finished copy ends if no supervisor restarts the server.
@@ -52,6 +52,7 @@ impl Mysql {
             }
         }
         session.run("SET GLOBAL super_read_only = ON").await?;
+        kept::discard(&mut session).await;
         self.note_clone()?;
         self.note_filter_of(donor).await?;
         self.remember_source(&primary)?;
@@ -63,7 +64,8 @@ impl Mysql {
     async fn copy(&self, session: &mut Session, donor: &Address) -> Result<(), EngineError> {
         promote::detach(session).await?;
         let login = &self.settings.login;
-        end_earlier_copy(&mut Session::remote(login, donor).await?).await?;
+        let mut remote = Session::remote(login, donor).await?;
+        end_earlier_copy(&mut remote).await?;
         let password = login.read_password()?.unwrap_or_default();
         let mut settings =
             format!("SET GLOBAL clone_valid_donor_list = {}", quote(&donor.to_string()));
@@ -85,6 +87,7 @@ impl Mysql {
         );
         // CLONE is refused under `super_read_only`. `read_only` still keeps applications out.
         session.run("SET GLOBAL read_only = ON, GLOBAL super_read_only = OFF").await?;
+        kept::keep(session, &mut remote).await;
         match session.run_secret(&statement, &password).await {
             Err(failure) if ![NOT_RESTARTED, Cause::Lost].contains(&failure.cause) => {
                 session.run("SET GLOBAL super_read_only = ON").await.ok();

@@ -33,13 +33,16 @@ pub(super) fn options_of(Channel { status, .. }: &Channel) -> BTreeMap<String, S
     let switches = SWITCHES.into_iter().filter(|(column, _)| status.text(column) == "Yes");
     let switches = switches.map(|(_, option)| (option.to_owned(), "1".to_owned()));
     let texts = TEXTS.into_iter().filter(|(column, _)| !status.text(column).is_empty());
-    switches.chain(texts.map(|(column, option)| (option.to_owned(), quote(status.text(column))))).collect()
+    switches
+        .chain(texts.map(|(column, option)| (option.to_owned(), quote(status.text(column)))))
+        .collect()
 }
 
 impl Mysql {
     pub(super) async fn transport_options(&self, source: &Address) -> Result<String, EngineError> {
         let login = &self.settings.login;
-        let mut options = if login.tls.is_some() { BTreeMap::new() } else { self.record.read()?.tls };
+        let mut options =
+            if login.tls.is_some() { BTreeMap::new() } else { self.record.read()?.tls };
         let mut set = |option: &str, value: String| options.insert(option.to_owned(), value);
         if let Some(tls) = &login.tls {
             set("SOURCE_SSL", "1".to_owned());
@@ -54,6 +57,7 @@ impl Mysql {
         } else {
             set("GET_SOURCE_PUBLIC_KEY", "1".to_owned());
         }
-        Ok(Vec::from_iter(options.iter().map(|(option, value)| format!("{option} = {value}"))).join(", "))
+        Ok(Vec::from_iter(options.iter().map(|(option, value)| format!("{option} = {value}")))
+            .join(", "))
     }
 }

@@ -195,6 +195,6 @@ pub(super) fn require_primary(
 }
 
 /// Returns a path as a literal. It is made absolute, because the server has another directory.
-pub(super) pub(super) fn quote_path(path: &Path) -> String {
+pub(super) fn quote_path(path: &Path) -> String {
     quote(&std::path::absolute(path).as_deref().unwrap_or(path).to_string_lossy())
 }

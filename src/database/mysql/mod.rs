@@ -17,6 +17,7 @@ mod fence;
 mod follow;
 mod fork;
 mod gtid;
+mod kept;
 mod mark;
 mod missing;
 mod preflight;

@@ -142,7 +142,9 @@ impl Mysql {
         self.record.update(|record| {
             record.is_standby = snapshot.as_standby().is_some();
             record.binlog.clone_from(&snapshot.binlog);
-            if let Some(channel) = snapshot.channel.as_ref().filter(|_| self.settings.login.tls.is_none()) {
+            if let Some(channel) =
+                snapshot.channel.as_ref().filter(|_| self.settings.login.tls.is_none())
+            {
                 record.tls = super::encryption::options_of(channel);
             }
             if is_new {

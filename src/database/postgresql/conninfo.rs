@@ -132,7 +132,11 @@ impl Server {
     pub(super) fn login_directory(&self) -> Result<PathBuf> {
         let is_root = rustix::process::geteuid().is_root();
         // The server's user cannot enter the directory of an agent that runs as root.
-        let directory = if is_root { self.data_dir().with_added_extension("biplane") } else { self.records.path("login") };
+        let directory = if is_root {
+            self.data_dir().with_added_extension("biplane")
+        } else {
+            self.records.path("login")
+        };
         let owner = self.owner()?;
         let created = DirBuilder::new().recursive(true).mode(0o700).create(&directory);
         let owned = created.and_then(|()| lchown(&directory, Some(owner.uid), None));
@@ -141,7 +145,9 @@ impl Server {
 
     /// Removes the credentials that a backup of 0.4.0, or its agent, has left in the data directory.
     pub(super) fn remove_login_from_data(&self) -> Result<()> {
-        ["biplane.passfile", "biplane.sslkey"].into_iter().try_for_each(|it| files::remove(&self.file(it)))
+        ["biplane.passfile", "biplane.sslkey"]
+            .into_iter()
+            .try_for_each(|it| files::remove(&self.file(it)))
     }
 
     /// Returns a connection string for `address`. The agent's own credentials may be readable only

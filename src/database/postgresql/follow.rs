@@ -159,7 +159,8 @@ impl Server {
     /// receiver, and only if its settings have changed.
     pub(super) async fn start_standby(&self, other: &Address) -> Result<Session> {
         self.write_standby_signal()?;
-        let conninfo = self.conninfo(other, STANDBY_NAME, &self.login_directory()?, self.owner()?)?;
+        let conninfo =
+            self.conninfo(other, STANDBY_NAME, &self.login_directory()?, self.owner()?)?;
         self.configure(&[("primary_conninfo", &conninfo)])?;
         self.remove_login_from_data()?;
         self.start_recovery().await

@@ -226,7 +226,11 @@ impl Engine for Postgresql {
         let is_standby = session.is_in_recovery().await?;
         let closed = server.close_to_packages(!is_standby);
         // A promotion may have been interrupted before it gave the settings back.
-        let restored = if is_standby { Ok(()) } else { server.end_overrides().and(server.remove_login_from_data()) };
+        let restored = if is_standby {
+            Ok(())
+        } else {
+            server.end_overrides().and_then(|()| server.remove_login_from_data())
+        };
         let bounded = server.bound_slots(&session).await.and(restored);
         server.tend_archive(&session, is_standby, topology).await.and(closed).and(bounded)
     }

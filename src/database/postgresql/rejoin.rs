@@ -102,7 +102,8 @@ impl Server {
     /// Keeps the old data during the copy, where that is possible: the primary may be lost meanwhile.
     async fn plan_rebuild(&self, primary: &Primary) -> Result<Rejoin> {
         let in_place = self.plan()?;
-        let directory = self.data_dir().canonicalize().map_err(files::cannot("read", self.data_dir()))?;
+        let directory =
+            self.data_dir().canonicalize().map_err(files::cannot("read", self.data_dir()))?;
         let aside = directory.with_added_extension("before-rebuild");
         let mut writable = self.programs_of(primary.major)?.as_owner("test");
         let can_move = self.check_movable(&in_place).is_ok()
@@ -112,7 +113,9 @@ impl Server {
         if can_move && self.check_copy(primary, &beside).await.is_ok() {
             return Ok(beside);
         }
-        tracing::warn!("the standby's data is deleted before the copy, because it cannot be kept beside that");
+        tracing::warn!(
+            "the standby's data is deleted before the copy, because it cannot be kept beside that"
+        );
         Ok(in_place)
     }
 

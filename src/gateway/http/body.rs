@@ -18,14 +18,16 @@ use tokio::time::{Instant, Sleep, timeout};
 
 use super::abandoned;
 use super::attempt::{Outcome, PlaneResponse};
+use super::buffers::{self, Buffers};
 use super::failure::Failure;
 use super::front::Backend;
 use super::grpc::{self, WholeMessages};
-use super::pool::{Checkout, Connection};
+use super::pool::{Checkout, Connection, Owner};
 use super::record::Record;
 use super::request::Outgoing;
 use super::session::RequestGuard;
 use super::visit::Visit;
+use crate::budget::Charge;
 use crate::hold::{Closing, Running};
 use crate::in_flight::Slot;
 use crate::limits;
@@ -229,6 +231,21 @@ impl PlaneBody {
         }
     }
 
+    /// Polls the next frame, and fails if the client must give way.
+    fn poll_charged(&mut self, charged: Option<&mut Buffers>, context: &mut Context<'_>) -> Polled {
+        let polled = self.poll_frame(context);
+        let unread = buffers::window(&self.body, self.version)
+            + self.messages.as_ref().map_or(0, |it| it.len());
+        if charged.is_none_or(|it| it.follow(&polled, unread)) {
+            return polled;
+        }
+        // It says nothing about the plane.
+        self.visit = None;
+        Poll::Ready(Some(Err(
+            "the gateway is short of memory, and this client holds too much".into()
+        )))
+    }
+
     /// Counts and logs an error of the body.
     fn report(&mut self, error: &Broken) {
         match &mut self.visit {
@@ -285,6 +302,8 @@ pub(super) struct ResponseBody {
     source: Source,
     record: Option<Box<Record>>,
     busy: RequestGuard,
+    /// Absent for a refused request.
+    buffers: Option<Buffers>,
     is_multiplexed: bool,
 }
 
@@ -293,6 +312,7 @@ pub(super) struct ResponseBody {
 pub(super) struct Piece {
     bytes: Bytes,
     _busy: Option<RequestGuard>,
+    _charge: Option<Charge>,
 }
 
 impl Buf for Piece {
@@ -315,6 +335,7 @@ impl ResponseBody {
             source,
             record: request.record.take(),
             busy,
+            buffers: request.charge.take().map(Buffers::new),
             is_multiplexed: request.is_multiplexed(),
         }
     }
@@ -324,10 +345,18 @@ impl Drop for ResponseBody {
     fn drop(&mut self) {
         // A gateway that stops drops its responses without polling them again.
         if let Some(record) = &self.record
-            && self.busy.0.shared().stop.is_cancelled()
+            && self.busy.session.shared().stop.is_cancelled()
             && !self.is_end_stream()
         {
             record.set_error(Some(Failure::Interrupted));
+        }
+        // In the pool, the connection would keep its buffers, and nobody would be charged for them.
+        if let Source::Plane(plane) = &mut self.source
+            && self.buffers.as_ref().is_some_and(Buffers::have_grown)
+            && matches!(plane.connection.owner, Owner::Pool(_))
+            && self.busy.session.shared().budget.is_short_of_memory()
+        {
+            plane.connection.owner = Owner::Request;
         }
         if matches!(&self.source, Source::Plane(plane) if plane.outlasts_client())
             && let Source::Plane(plane) =
@@ -343,10 +372,12 @@ impl Body for ResponseBody {
     type Error = Broken;
 
     fn poll_frame(self: Pin<&mut Self>, context: &mut Context<'_>) -> Polled<Piece> {
-        let Self { source, record, busy, is_multiplexed } = self.get_mut();
+        let Self { source, record, busy, buffers, is_multiplexed } = self.get_mut();
         let frame = match source {
             Source::Gateway(text) => ready!(Pin::new(text).poll_frame(context)?),
-            Source::Plane(plane) => match ready!(plane.poll_frame(context)).transpose() {
+            Source::Plane(plane) => match ready!(plane.poll_charged(buffers.as_mut(), context))
+                .transpose()
+            {
                 Ok(frame) => frame,
                 Err(error) => {
                     plane.report(&error);
@@ -361,7 +392,16 @@ impl Body for ResponseBody {
         if let (Some(record), Some(data)) = (record, frame.as_ref().and_then(Frame::data_ref)) {
             record.sent(data.len() as u64);
         }
-        let piece = |bytes| Piece { bytes, _busy: is_multiplexed.then(|| busy.0.begin()) };
+        let piece = |bytes: Bytes| {
+            let mut unsent = is_multiplexed.then(|| busy.session.begin());
+            unsent.iter_mut().for_each(|it| it.set_awaits_client(true));
+            // A piece keeps the buffer alive that it was read into. HTTP/1 queues only a few small ones.
+            let charged = buffers.as_ref().filter(|it| *is_multiplexed || it.have_grown());
+            let charge = charged.map(|it| {
+                Charge::of_buffer(&it.charge.share, bytes.len().max(limits::FIRST_BUFFER))
+            });
+            Piece { bytes, _busy: unsent, _charge: charge }
+        };
         Poll::Ready(frame.map(|frame| Ok(frame.map_data(piece))))
     }
 

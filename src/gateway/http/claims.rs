@@ -26,14 +26,18 @@ const OF_THE_CONSOLE: &[u8] = b"__Host-biplane";
 /// CGI and its heirs read `_` in a name as `-`.
 fn begins_with(name: &str, known: &str) -> bool {
     name.len() >= known.len()
-        && name.bytes().zip(known.bytes()).all(|(is, known)| is == known || (is, known) == (b'_', b'-'))
+        && name
+            .bytes()
+            .zip(known.bytes())
+            .all(|(is, known)| is == known || (is, known) == (b'_', b'-'))
 }
 
 fn is_of_a_proxy(name: &HeaderName) -> bool {
     let name = name.as_str();
     // Most requests have no name that begins so.
     matches!(name.as_bytes()[0], b'c' | b'f' | b't' | b'x')
-        && (begins_with(name, OF_A_PROXY) || NAME_A_CLIENT.iter().any(|it| it.len() == name.len() && begins_with(name, it)))
+        && (begins_with(name, OF_A_PROXY)
+            || NAME_A_CLIENT.iter().any(|it| it.len() == name.len() && begins_with(name, it)))
 }
 
 /// Removes the headers that only a trusted proxy may set.
@@ -51,7 +55,10 @@ pub(super) fn remove_console_cookies(headers: &mut HeaderMap) {
     if !cookies().any(|it| it.starts_with(OF_THE_CONSOLE)) {
         return;
     }
-    let others = Vec::from_iter(cookies().filter(|it| !it.starts_with(OF_THE_CONSOLE))).join(&b"; "[..]);
+    let others =
+        Vec::from_iter(cookies().filter(|it| !it.starts_with(OF_THE_CONSOLE))).join(&b"; "[..]);
     headers.remove(COOKIE);
-    headers.extend(HeaderValue::from_bytes(&others).ok().filter(|it| !it.is_empty()).map(|it| (COOKIE, it)));
+    headers.extend(
+        HeaderValue::from_bytes(&others).ok().filter(|it| !it.is_empty()).map(|it| (COOKIE, it)),
+    );
 }

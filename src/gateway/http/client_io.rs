@@ -14,7 +14,8 @@ use tokio_util::either::Either;
 
 use super::session::{Flags, Session};
 use super::target::RequestLine;
-use crate::limits;
+use crate::budget::Charge;
+use crate::{limits, upstream};
 
 /// A connection with or without TLS. Using one type for both means that hyper is compiled only
 /// once.
@@ -25,13 +26,73 @@ const PROGRESS: usize = 64;
 /// Copying this many bytes for one `send` costs less than a `writev`.
 const SMALL: usize = 1024;
 
-/// A connection that tells its session how responses progress, so that a slow reader is not idle.
+/// A connection that tells its session how responses progress, so that a slow reader is not idle. It
+/// charges the buffers that its input fills.
 pub(super) struct ClientIo {
     pub(super) stream: Stream,
     pub(super) session: Arc<Session>,
+    /// Input that was looked at before hyper got the connection.
+    again: Bytes,
+    charge: Charge,
+    /// The memory that TLS and hyper need without input, in bytes.
+    buffers: usize,
+    /// The bytes that have arrived since the session's number of requests was `begun`.
+    received: usize,
+    begun: u32,
+}
+
+impl Drop for ClientIo {
+    fn drop(&mut self) {
+        // After an orderly close, Linux would keep what the client does not read.
+        if self.session.cut().is_cancelled() {
+            upstream::reset_at_close(self.socket());
+        }
+    }
 }
 
 impl ClientIo {
+    pub(super) fn new(stream: Stream, session: &Arc<Session>) -> Self {
+        let charge = Charge::of_buffer(session.share(), 0);
+        let session = Arc::clone(session);
+        let mut io = Self {
+            stream,
+            session,
+            again: Bytes::new(),
+            charge,
+            buffers: 0,
+            received: 0,
+            begun: 0,
+        };
+        io.set_buffers(0);
+        io
+    }
+
+    /// Charges these bytes for hyper, whose buffers are new or gone.
+    pub(super) fn set_buffers(&mut self, bytes: usize) {
+        let of_tls = if matches!(self.stream, Either::Right(_)) { limits::TLS_BYTES } else { 0 };
+        (self.buffers, self.received) = (of_tls + bytes, 0);
+        self.charge.resize(self.buffers);
+    }
+
+    pub(super) fn read_again(&mut self, bytes: Bytes) {
+        self.again = bytes;
+    }
+
+    fn note_input(&mut self, bytes: usize) {
+        let Flags { moved, upgraded, .. } = &self.session.flags;
+        if bytes >= PROGRESS {
+            moved.set(true);
+        }
+        let begun = self.session.requests_begun();
+        // A tunnel has buffers of a fixed size.
+        if std::mem::replace(&mut self.begun, begun) != begun || upgraded.get() {
+            self.received = 0;
+        }
+        self.received = limits::HTTP_BUFFER.min(self.received + bytes);
+        let grown = if self.received >= limits::FIRST_BUFFER { 2 * self.received } else { 0 };
+        self.charge.resize(self.buffers + grown);
+    }
+
     pub(super) fn socket(&self) -> &TcpStream {
         match &self.stream {
             Either::Left(stream) => stream,
@@ -46,7 +107,15 @@ impl AsyncRead for ClientIo {
         context: &mut Context<'_>,
         buffer: &mut ReadBuf<'_>,
     ) -> Poll<io::Result<()>> {
-        Pin::new(&mut self.stream).poll_read(context, buffer)
+        if !self.again.is_empty() {
+            let length = self.again.len().min(buffer.remaining());
+            buffer.put_slice(&self.again.split_to(length));
+            return Poll::Ready(Ok(()));
+        }
+        let room = buffer.remaining();
+        ready!(Pin::new(&mut self.stream).poll_read(context, buffer))?;
+        self.note_input(room - buffer.remaining());
+        Poll::Ready(Ok(()))
     }
 }
 
@@ -76,6 +145,7 @@ impl AsyncWrite for ClientIo {
         })?;
         if written >= PROGRESS {
             self.session.flags.used.set(true);
+            self.session.flags.moved.set(true);
         }
         Poll::Ready(Ok(written))
     }

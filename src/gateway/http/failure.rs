@@ -35,6 +35,8 @@ pub(super) enum Failure {
     NoLease,
     /// This gateway cannot open another connection.
     Overloaded,
+    /// The gateway is short of memory, and this client holds too much of it.
+    Crowded,
     /// The plane is at its limit of requests in flight.
     Shed,
     /// Too many requests wait for a planned move.
@@ -69,6 +71,7 @@ impl Failure {
             Self::Overloaded => {
                 "Check `connections` in gateway.toml, and this host's open files and name servers"
             }
+            Self::Crowded => "The gateway is short of memory: block that address, or give it more",
             Self::HoldFull => {
                 "Too many requests wait for a planned move: move at a time with fewer users"
             }
@@ -132,7 +135,7 @@ impl Failure {
                 StatusCode::SERVICE_UNAVAILABLE,
                 "The gateway cannot open a connection to the server. Try again.",
             ),
-            Self::Shed | Self::HoldFull => (
+            Self::Shed | Self::HoldFull | Self::Crowded => (
                 StatusCode::SERVICE_UNAVAILABLE,
                 "The service is busy. No server received the request. Try again.",
             ),

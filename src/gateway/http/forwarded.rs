@@ -10,9 +10,9 @@ use foldhash::quality::FixedState;
 use hyper::header::{HeaderMap, HeaderName, HeaderValue};
 use sha2::{Digest as _, Sha256};
 
-use super::{claims, headers};
 use super::paths::Visitor;
 use super::session::Session;
+use super::{claims, headers};
 use crate::limits;
 
 const FORWARDED_FOR: HeaderName = HeaderName::from_static("x-forwarded-for");

@@ -52,6 +52,10 @@ impl WholeMessages {
         self.held.split_to(whole).freeze()
     }
 
+    pub(super) fn len(&self) -> usize {
+        self.held.len()
+    }
+
     pub(super) fn is_empty(&self) -> bool {
         self.held.is_empty()
     }

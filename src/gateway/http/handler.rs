@@ -28,6 +28,7 @@ use super::{grpc, local};
 use crate::hold::Closing;
 use crate::in_flight::Slot;
 use crate::limits;
+use crate::when_woken::WhenWoken;
 
 /// The hyper service that handles the requests of one connection.
 pub(super) struct Requests(pub(super) Arc<Session>);
@@ -42,7 +43,7 @@ impl Service<Request<Incoming>> for Requests {
         let mut request = Outgoing::new(request, &self.0);
         // `Box::pin` would build the future on the stack, and copy its kilobytes.
         let handling = Box::write(Box::new_uninit(), async move {
-            let session = &busy.0;
+            let session = &busy.session;
             let backend = session.front.backend(&request);
             request.record = Record::begin(session, &backend.route.name, &request);
             if let Some(mirror) = &backend.mirror {
@@ -81,7 +82,7 @@ async fn answer(
     let running = if request.is_probe {
         None
     } else {
-        Some(backend.route.hold.pass().await.ok_or(Failure::HoldFull)?)
+        Some(backend.route.hold.pass(&request.share).await.ok_or(Failure::HoldFull)?)
     };
     let (answer, visit) = forward(session, backend, request).await?;
     let PlaneResponse { mut response, connection, ahead, slot, .. } = *answer;
@@ -151,12 +152,15 @@ fn finish(
         session.flags.stays_with_hyper.set(true);
         // As a task of the plane's connection, the tunnel is cut with it.
         let (record, busy) = (request.record.take(), session.begin());
-        let tunnel = Tunnel { client, plane, record, visit, busy }.run();
+        let tunnel =
+            Tunnel { client, plane, record, visit, busy, charge: request.charge.take() }.run();
+        let gives_way = session.cut().clone().cancelled_owned();
         let closes = backend.route.hold.closes(Closing::Streams);
         connection.tasks.execute(async move {
             tokio::select! {
                 () = tunnel => {}
                 () = closes => {}
+                () = WhenWoken::new(Box::pin(gives_way)) => {}
             }
         });
     }

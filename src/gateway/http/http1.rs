@@ -71,13 +71,15 @@ impl Http1Connection {
                 let parts = connection.into_parts()?;
                 let mut io = parts.io.into_inner();
                 io.restart(&parts.read_buf);
+                io.inner.set_buffers(io.unread.len());
                 Some(io)
             }
             State::Taken => None,
         }
     }
 
-    fn give_to_hyper(&mut self, io: Http1Io) -> State {
+    fn give_to_hyper(&mut self, mut io: Http1Io) -> State {
+        io.inner.set_buffers(2 * limits::FIRST_BUFFER);
         // A head that stalls must not keep its connection hot.
         if io.unread.is_empty()
             && self.idle_since.is_some_and(|since| since.elapsed() < limits::HOT_CONNECTION)
@@ -138,6 +140,7 @@ impl Http1Connection {
                     self.refuse(if too_large { Failure::HeadTooLarge } else { Failure::Malformed });
                 if withheld_refusal { response } else { String::new() }
             }
+            _ if session.cut().is_cancelled() => return,
             None if !unread.is_empty() && !session.shared().stop.is_cancelled() => {
                 self.refuse(Failure::HeadStalled)
             }
@@ -148,7 +151,7 @@ impl Http1Connection {
             Some(_) => String::new(),
         };
         let closed = timeout(limits::LINGER, finish(&mut io, &response));
-        self.session.shared().stop.run_until_cancelled(closed).await;
+        self.session.unless_cut(closed).await;
     }
 
     /// Answers with an error, without reading the request.

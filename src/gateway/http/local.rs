@@ -57,7 +57,7 @@ pub(super) fn error(session: &Session, request: &Outgoing, failure: Failure) -> 
         None => respond(request, status, TEXT, format!("{text}\n").into()),
     };
     response.headers_mut().insert(CACHE_CONTROL, HeaderValue::from_static("no-store"));
-    if matches!(failure, Failure::Shed | Failure::HoldFull) {
+    if matches!(failure, Failure::Shed | Failure::HoldFull | Failure::Crowded) {
         response.headers_mut().insert(RETRY_AFTER, HeaderValue::from_static("1"));
     }
     response

@@ -3,12 +3,13 @@
 //!
 //! | file | responsibility |
 //! |---|---|
-//! | `server`, `session` | a client's connection: TLS, HTTP version, idle timeout |
+//! | `server`, `preface`, `session` | a client's connection: TLS, HTTP version, idle timeout |
 //! | `http1`, `client_io`, `target` | an HTTP/1 connection, which has buffers only during a request |
 //! | `front`, `rules`, `files` | a listener, and the selection of a route by host and path |
 //! | `handler` | one request, from its arrival to its response |
 //! | `request`, `upload`, `body`, `grpc`, `tunnel` | the forwarded request and response |
-//! | `headers`, `forwarded`, `header_changes` | hop-by-hop headers, trusted proxies, configured headers |
+//! | `buffers` | the memory of a body |
+//! | `headers`, `claims`, `forwarded`, `header_changes` | hop-by-hop headers, trusted proxies, configured headers |
 //! | `local`, `failure` | the gateway's own responses |
 //! | `record` | a request's line in the access log |
 //! | `forward` | choosing the planes for a request: retries and hedging |
@@ -23,11 +24,12 @@
 mod abandoned;
 mod attempt;
 mod body;
+mod buffers;
+mod claims;
 mod client_io;
 mod failure;
 mod files;
 mod forward;
-mod claims;
 mod forwarded;
 mod front;
 mod grpc;
@@ -43,6 +45,7 @@ mod paths;
 mod plain_end;
 mod plane;
 mod pool;
+mod preface;
 mod protocol;
 mod record;
 mod request;

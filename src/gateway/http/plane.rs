@@ -19,6 +19,7 @@ use super::plain_end::PlainEnd;
 use super::pool::{Connection, Sender, Streams, Tasks};
 use super::session::Session;
 use super::socket::Socket;
+use crate::budget::Share;
 use crate::destination::Destination;
 use crate::limits;
 use crate::link::LinkError;
@@ -28,12 +29,13 @@ type Stream = TokioIo<Either<Socket, PlainEnd<Socket>>>;
 
 pub(super) async fn connect(
     session: &Session,
+    share: &Share,
     backend: &Backend,
     to: &Destination,
     http2: bool,
 ) -> Result<Box<Connection>, LinkError> {
     let shared = session.shared();
-    let (socket, tasks) = Socket::open(session, &backend.route, to).await?;
+    let (socket, tasks) = Socket::open(session, share, &backend.route, to).await?;
     let time_limit = to.lane.connect_timeout(shared.settings.load().connect_timeout);
     let handshake = timeout(time_limit * limits::UPSTREAM_HANDSHAKE, async {
         let stream = secure(socket, backend, to, http2).await?;

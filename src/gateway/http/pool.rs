@@ -14,6 +14,7 @@ use hyper::body::Incoming;
 use hyper::client::conn::{TrySendError, http1, http2};
 use hyper::rt::Executor;
 use hyper::{Request, Response};
+use thread_local::ThreadLocal;
 use tokio::time::{Instant, Sleep, sleep_until};
 use tokio_util::sync::CancellationToken;
 use tokio_util::task::TaskTracker;
@@ -151,8 +152,9 @@ struct ServerConnections {
     http2: Vec<Box<Connection>>,
 }
 
-/// The connections of each plane, by the position of their server.
+/// The connections of each plane, by the position of their server. No two threads share its cache line.
 #[derive(Default)]
+#[repr(align(128))]
 struct Planes(BTreeMap<PlaneName, Vec<ServerConnections>>);
 
 impl Planes {
@@ -163,19 +165,31 @@ impl Planes {
         }
         &mut servers[to.position]
     }
+
+    fn close_idle(&mut self, now: Instant) {
+        for kept in self.0.values_mut().flatten().flat_map(|it| [&mut it.http1, &mut it.http2]) {
+            kept.retain_mut(|it| {
+                if it.streams() > 0 {
+                    it.used = now;
+                }
+                !it.is_closed() && now.saturating_duration_since(it.used) < limits::POOL_IDLE
+            });
+        }
+    }
 }
 
 /// The pooled connections of one route. The gateway's `connections` setting limits their number.
 #[derive(Default)]
 pub(super) struct Pool {
-    planes: Mutex<Planes>,
+    /// Each thread uses the connections that it has opened, because their tasks run on it.
+    planes: ThreadLocal<Mutex<Planes>>,
     /// The time until which the connections that `affords_new_connection` allowed use up its rate.
     paid_until: Mutex<Option<Instant>>,
 }
 
 impl Pool {
     fn planes(&self) -> MutexGuard<'_, Planes> {
-        self.planes.lock().unwrap_or_else(PoisonError::into_inner)
+        self.planes.get_or_default().lock().unwrap_or_else(PoisonError::into_inner)
     }
 
     /// Returns whether a usable connection may be replaced, within [`limits::NEW_CONNECTIONS`].
@@ -227,15 +241,8 @@ impl Pool {
 
     /// Closes the connections that were not used for [`limits::POOL_IDLE`].
     pub(super) fn close_idle(&self, now: Instant) {
-        for kept in
-            self.planes().0.values_mut().flatten().flat_map(|it| [&mut it.http1, &mut it.http2])
-        {
-            kept.retain_mut(|it| {
-                if it.streams() > 0 {
-                    it.used = now;
-                }
-                !it.is_closed() && now.saturating_duration_since(it.used) < limits::POOL_IDLE
-            });
+        for planes in &self.planes {
+            planes.lock().unwrap_or_else(PoisonError::into_inner).close_idle(now);
         }
     }
 }

@@ -12,6 +12,7 @@ use hyper::http::uri::{Authority, PathAndQuery, Scheme};
 use hyper::upgrade::OnUpgrade;
 use hyper::{Method, Request, Uri, Version};
 
+use super::buffers::{self, Buffers};
 use super::failure::Failure;
 use super::forwarded::{self, FORWARDED_HOST, REQUEST_ID, User};
 use super::front::Backend;
@@ -21,6 +22,7 @@ use super::record::Record;
 use super::session::Session;
 use super::upload::{RequestBody, Upload};
 use super::{grpc, login};
+use crate::budget::{Charge, Share};
 use crate::destination::Destination;
 use crate::limits;
 
@@ -63,6 +65,9 @@ pub(super) struct Outgoing {
     pub(super) id: Option<HeaderValue>,
     /// The reason why no plane may get the request.
     pub(super) invalid: Option<Failure>,
+    pub(super) share: Arc<Share>,
+    /// Passes to the response or the tunnel.
+    pub(super) charge: Option<Charge>,
     /// Present if there is an access log.
     pub(super) record: Option<Box<Record>>,
 }
@@ -77,22 +82,36 @@ impl Outgoing {
         let user = User::of(&headers, session);
         let hop = headers::remove_hop_by_hop(&mut headers);
         super::claims::remove_console_cookies(&mut headers);
+        let share = session.share_of(user.address);
+        let head_bytes = head_bytes(&path, &headers);
         // An invalid request is built all the same, so that it is answered and logged like any
         // other.
         let invalid = if head.method == Method::CONNECT {
             Some(Failure::Connect)
         } else if hop.coding != Coding::Usual {
             Some(Failure::Coding)
-        } else if version == Version::HTTP_2 && is_too_large(&path, &headers) {
+        } else if version == Version::HTTP_2 && head_bytes > limits::HEAD_BYTES as usize {
+            // For HTTP/1, hyper applies this limit.
             Some(Failure::HeadTooLarge)
+        } else if !share.has_memory_left() {
+            Some(Failure::Crowded)
         } else {
             host.as_ref().err().copied()
         };
+        // The head is kept for another attempt, and copied for the plane.
+        let copies = 2 * (head_bytes + headers.len() * limits::HEADER_BYTES);
+        let charge = invalid
+            .is_none()
+            .then(|| Charge::of_request(Arc::clone(&share), limits::REQUEST_BYTES + copies));
         let upload = (!body.is_end_stream()).then(|| {
             let expects = headers.remove(EXPECT).filter(|_| version == Version::HTTP_11);
             let awaits =
                 expects.is_some_and(|it| it.as_bytes().eq_ignore_ascii_case(b"100-continue"));
-            Upload::new(body, version, awaits, session.begin())
+            let mut buffers = Buffers::new(Charge::of_buffer(&share, 0));
+            if invalid.is_none() {
+                buffers.resize(buffers::window(&body, version));
+            }
+            Upload::new(body, version, awaits, grpc::is_grpc(&headers), session.begin(), buffers)
         });
         if hop.trailers {
             // `TE` is hop-by-hop, but gRPC servers demand it.
@@ -131,6 +150,8 @@ impl Outgoing {
             user,
             id: session.front.needs_request_id.then(|| forwarded::request_id(&headers, session)),
             invalid,
+            share,
+            charge,
             record: None,
             headers,
         }
@@ -278,10 +299,9 @@ fn without_port(host: &str) -> &str {
     &host[..end.unwrap_or(host.len())]
 }
 
-/// Applies the limit on the size of a head. For HTTP/1, hyper does that.
-fn is_too_large(path: &PathAndQuery, headers: &HeaderMap) -> bool {
+fn head_bytes(path: &PathAndQuery, headers: &HeaderMap) -> usize {
     let lines = headers.iter().map(|(name, value)| name.as_str().len() + value.len());
-    path.as_str().len() + lines.sum::<usize>() > limits::HEAD_BYTES as usize
+    path.as_str().len() + lines.sum::<usize>()
 }
 
 #[cfg(test)]

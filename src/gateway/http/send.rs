@@ -144,7 +144,8 @@ impl Exchange<'_> {
     ) -> Outcome {
         let Self { session, backend, .. } = *self;
         for _ in 0..limits::REPLAYS {
-            let connected = plane::connect(session, backend, to, self.uses_http2()).await;
+            let connected =
+                plane::connect(session, &self.request.share, backend, to, self.uses_http2()).await;
             let connection = connected.map_err(|why| match why {
                 LinkError::Moved => Failure::Moved,
                 LinkError::NoLease => Failure::NoLease,

@@ -16,7 +16,9 @@ use super::failure::Failure;
 use super::front::HttpFrontend;
 use super::handler::Requests;
 use super::http1::Http1Connection;
+use super::preface::Preface;
 use super::session::Session;
+use crate::budget::Charge;
 use crate::client::{self, Accepted};
 use crate::route::Refusal;
 use crate::settings::Listen;
@@ -37,10 +39,11 @@ pub(crate) async fn serve(
     let Ok(client) = client::identify(&mut accepted, &front.default.route, listen).await else {
         return upstream::abort(accepted.stream);
     };
+    let Some(place) = place.pass_to(listen.holder(client.address()), &front.default.route) else {
+        return upstream::abort(accepted.stream);
+    };
     let session = Arc::new(Session::new(front, client, place));
-    let negotiated =
-        session.shared().stop.run_until_cancelled(negotiate(&session, accepted.stream));
-    match Box::pin(negotiated).await.flatten() {
+    match Box::pin(session.unless_cut(negotiate(&session, accepted.stream))).await.flatten() {
         Some((stream, true)) => Box::pin(serve_http2(&session, stream)).await,
         Some((stream, false)) => Box::pin(serve_http1(&session, stream)).await,
         None => {}
@@ -61,10 +64,11 @@ async fn negotiate(session: &Arc<Session>, stream: TcpStream) -> Option<(Stream,
     // A method begins with a capital letter, and no TLS record does.
     if first[0].is_ascii_uppercase() {
         front.default.route.count_refused(Refusal::Tls, 1);
-        let io = ClientIo { stream: Either::Left(stream), session: Arc::clone(session) };
+        let io = ClientIo::new(Either::Left(stream), session);
         Box::pin(Http1Connection::new(io).reject(Failure::PlainHttp)).await;
         return None;
     }
+    let _handshake = Charge::of_buffer(session.share(), limits::HANDSHAKE_BYTES);
     match Box::pin(timeout_at(deadline, acceptor.accept(stream))).await.ok()? {
         Ok(stream) => {
             let http2 = stream.get_ref().1.alpn_protocol() == Some(b"h2");
@@ -98,7 +102,7 @@ async fn begins_with_preface(stream: &TcpStream) -> Option<bool> {
 }
 
 async fn serve_http1(session: &Arc<Session>, stream: Stream) {
-    let mut connection = Http1Connection::new(ClientIo { stream, session: Arc::clone(session) });
+    let mut connection = Http1Connection::new(ClientIo::new(stream, session));
     let ended = drive(session, Pin::new(&mut connection), limits::LAST_REQUEST, |mut it| {
         it.graceful_shutdown()
     })
@@ -107,15 +111,23 @@ async fn serve_http1(session: &Arc<Session>, stream: Stream) {
 }
 
 async fn serve_http2(session: &Arc<Session>, stream: Stream) {
+    let mut io = ClientIo::new(stream, session);
+    io.set_buffers(limits::HTTP2_BYTES);
+    let preface = timeout(session.front.mode.idle_timeout, Preface::read(&mut io));
+    let Some(Ok(Ok(Preface { bytes, window }))) = Box::pin(session.unless_cut(preface)).await
+    else {
+        return;
+    };
+    io.read_again(bytes);
     let service = Requests(Arc::clone(session));
     let connection = http2::Builder::new(TokioExecutor::new())
         .max_concurrent_streams(limits::STREAMS)
         // hyper's own 431 has no text, so leave room for the gateway's.
         .max_header_list_size(2 * limits::HEAD_BYTES)
         .max_send_buf_size(limits::HTTP_BUFFER)
-        .initial_stream_window_size(limits::STREAM_WINDOW)
-        .initial_connection_window_size(limits::STREAM_WINDOW * limits::STREAMS)
-        .serve_connection(TokioIo::new(ClientIo { stream, session: Arc::clone(session) }), service);
+        .initial_stream_window_size(window)
+        .initial_connection_window_size(window * limits::STREAMS)
+        .serve_connection(TokioIo::new(io), service);
     // GOAWAY tells the client which requests were not served, so no grace period for a last request
     // is needed.
     let ended = drive(session, pin!(connection), Duration::ZERO, |it| it.graceful_shutdown()).await;
@@ -146,17 +158,19 @@ async fn drive<C: Future>(
         stop.run_until_cancelled(sleep(last_request)).await;
     };
     let idle = pin!(session.idle());
-    let over = pin!(over);
+    let over = pin!(session.cut().run_until_cancelled(over));
     tokio::select! {
         biased;
         ended = &mut connection => return Some(ended),
         _ = WhenWoken::new(futures_util::future::select(idle, over)) => {}
     }
+    if session.cut().is_cancelled() {
+        return None;
+    }
     shut_down(connection.as_mut());
     tokio::select! {
         biased;
         ended = connection => Some(ended),
-        () = stop.cancelled() => None,
-        () = Box::pin(session.idle()) => None,
+        _ = Box::pin(session.unless_cut(session.idle())) => None,
     }
 }

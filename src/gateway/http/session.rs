@@ -1,16 +1,20 @@
 //! The state shared by the requests of one client connection.
 
-use std::net::{Ipv4Addr, Ipv6Addr};
+use std::net::{IpAddr, Ipv4Addr, Ipv6Addr};
 use std::sync::atomic::{AtomicBool, AtomicU32, AtomicUsize, Ordering};
 use std::sync::{Arc, OnceLock};
+use std::time::Duration;
 
 use hyper::header::HeaderValue;
 use hyper::http::uri::Authority;
 use tokio::time::Instant;
+use tokio_util::sync::CancellationToken;
 
 use super::front::HttpFrontend;
 use super::login::Logins;
+use crate::budget::{Holder, Share};
 use crate::client::Client;
+use crate::limits;
 use crate::shared::{ConnectionSlot, GatewayState};
 
 /// Number of times per `idle_timeout` that a connection checks whether it was used.
@@ -30,6 +34,10 @@ impl Flag {
     pub(super) fn set(&self, value: bool) {
         self.0.store(value, Ordering::Release);
     }
+
+    fn take(&self) -> bool {
+        self.0.swap(false, Ordering::AcqRel)
+    }
 }
 
 /// The state of a client's connection, which hyper does not show.
@@ -37,6 +45,8 @@ impl Flag {
 pub(super) struct Flags {
     /// A request has ended, or a response has progressed, since the last idle check.
     pub(super) used: Flag,
+    /// Bytes have moved in either direction since that check.
+    pub(super) moved: Flag,
     /// The next response is the last one.
     pub(super) closing: Flag,
     /// Bytes wait for the client to read.
@@ -70,6 +80,8 @@ pub(super) struct Session {
     place: ConnectionSlot,
     /// The number of requests, uploads and tunnels in flight.
     busy: AtomicUsize,
+    /// The number of those that wait for the client to send or to read.
+    awaiting: AtomicUsize,
     /// The number of those that have begun. It wraps around.
     begun: AtomicU32,
 }
@@ -79,7 +91,7 @@ impl Session {
         let address = HeaderValue::try_from(client.address().to_string());
         let address = address.expect("an IP address is a valid header value");
         let is_trusted = front.mode.trusts(client.address());
-        let (logins, flags, closed_at, first_host, busy, begun) = Default::default();
+        let (logins, flags, closed_at, first_host, busy, awaiting, begun) = Default::default();
         Self {
             front,
             client,
@@ -91,6 +103,7 @@ impl Session {
             first_host,
             place,
             busy,
+            awaiting,
             begun,
         }
     }
@@ -120,12 +133,39 @@ impl Session {
         &self.place.shared
     }
 
+    pub(super) const fn share(&self) -> &Arc<Share> {
+        &self.place.charge.share
+    }
+
+    /// Returns whom a request of this user is charged to.
+    pub(super) fn share_of(&self, user: IpAddr) -> Arc<Share> {
+        if user == self.client.address() {
+            return Arc::clone(self.share());
+        }
+        self.shared().budget.share(Holder::client(user))
+    }
+
+    /// Returns what is cancelled when the connection must give way.
+    pub(super) const fn cut(&self) -> &CancellationToken {
+        &self.place.cut
+    }
+
+    /// Runs `work` until the connection must give way, or the gateway stops.
+    pub(super) async fn unless_cut<T>(&self, work: impl Future<Output = T>) -> Option<T> {
+        tokio::select! {
+            biased;
+            done = work => Some(done),
+            () = self.cut().cancelled() => None,
+            () = self.shared().stop.cancelled() => None,
+        }
+    }
+
     /// Counts a request as in flight until the guard is dropped.
     pub(super) fn begin(self: &Arc<Self>) -> RequestGuard {
         self.busy.fetch_add(1, Ordering::AcqRel);
         self.begun.fetch_add(1, Ordering::Relaxed);
         self.flags.has_served.set(true);
-        RequestGuard(Arc::clone(self))
+        RequestGuard { session: Arc::clone(self), awaits_client: false }
     }
 
     pub(super) fn requests_begun(&self) -> u32 {
@@ -147,25 +187,49 @@ impl Session {
     }
 
     /// Completes when no request has been in flight for `idle_timeout`. A request counts only once
-    /// its head is complete.
+    /// its head is complete. In a full gateway, it also cuts a connection whose transfers make no progress.
     pub(super) async fn idle(&self) {
-        let mut quiet = 0;
-        while quiet < IDLE_CHECKS {
-            tokio::time::sleep(self.front.mode.idle_timeout / IDLE_CHECKS).await;
+        let idle_timeout = self.front.mode.idle_timeout;
+        let step = (idle_timeout / IDLE_CHECKS).min(limits::STALLED);
+        let (mut quiet, mut stalled) = (Duration::ZERO, None);
+        while quiet < idle_timeout {
+            tokio::time::sleep(step).await;
             self.logins.close_outdated();
             let responding = self.is_responding();
-            let used = self.flags.used.0.swap(false, Ordering::AcqRel);
-            quiet = if used || responding { 0 } else { quiet + 1 };
+            quiet =
+                if self.flags.used.take() || responding { Duration::ZERO } else { quiet + step };
+            let awaits_client =
+                self.flags.unflushed.get() || self.awaiting.load(Ordering::Relaxed) > 0;
+            let has_moved = self.flags.moved.take();
+            let since = stalled.filter(|_| !has_moved);
+            stalled = awaits_client.then(|| since.map_or(Duration::ZERO, |it| it + step));
+            if stalled >= Some(limits::STALLED) && self.shared().budget.is_tight() {
+                return self.cut().cancel();
+            }
         }
     }
 }
 
 /// A guard for a request in flight.
-pub(super) struct RequestGuard(pub(super) Arc<Session>);
+pub(super) struct RequestGuard {
+    pub(super) session: Arc<Session>,
+    awaits_client: bool,
+}
+
+impl RequestGuard {
+    pub(super) fn set_awaits_client(&mut self, awaits: bool) {
+        match (std::mem::replace(&mut self.awaits_client, awaits), awaits) {
+            (false, true) => _ = self.session.awaiting.fetch_add(1, Ordering::Relaxed),
+            (true, false) => _ = self.session.awaiting.fetch_sub(1, Ordering::Relaxed),
+            _ => {}
+        }
+    }
+}
 
 impl Drop for RequestGuard {
     fn drop(&mut self) {
-        self.0.flags.used.set(true);
-        self.0.busy.fetch_sub(1, Ordering::AcqRel);
+        self.set_awaits_client(false);
+        self.session.flags.used.set(true);
+        self.session.busy.fetch_sub(1, Ordering::AcqRel);
     }
 }

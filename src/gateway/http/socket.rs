@@ -13,6 +13,7 @@ use tokio_util::sync::CancellationToken;
 
 use super::pool::Tasks;
 use super::session::Session;
+use crate::budget::{Resource, Share};
 use crate::destination::Destination;
 use crate::lane::OpenGuard;
 use crate::link::{self, Link, LinkError, Permission};
@@ -71,12 +72,19 @@ impl Socket {
     /// Connects to a server. The socket must be used only by the returned tasks.
     pub(super) async fn open(
         session: &Session,
+        share: &Share,
         route: &Arc<CarriedRoute>,
         to: &Destination,
     ) -> Result<(Self, Tasks), LinkError> {
         let shared = session.shared();
-        let slot = shared.try_increment(&shared.upstreams.open).then(|| Slot(Arc::clone(shared)));
-        let slot = slot.ok_or(LinkError::Local)?;
+        if !share.take_one(
+            Resource::PlaneConnections,
+            shared.connection_room(),
+            &shared.upstreams.open,
+        ) {
+            return Err(LinkError::Local);
+        }
+        let slot = Slot(Arc::clone(shared));
         let Link { stream, right, .. } = link::open(shared, route, to, &session.client).await?;
         upstream::keep_alive(&stream);
         let held = Arc::new(SocketState {

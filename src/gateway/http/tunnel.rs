@@ -12,6 +12,7 @@ use super::failure::Failure;
 use super::record::Record;
 use super::session::{Flag, RequestGuard};
 use super::visit::Visit;
+use crate::budget::Charge;
 use crate::limits;
 
 /// The buffer that shows whether the plane sends anything. Later reads pass it by.
@@ -23,11 +24,12 @@ pub(super) struct Tunnel {
     pub(super) record: Option<Box<Record>>,
     pub(super) visit: Option<Box<Visit>>,
     pub(super) busy: RequestGuard,
+    pub(super) charge: Option<Charge>,
 }
 
 impl Tunnel {
     pub(super) async fn run(self) {
-        let Self { client, plane, record, mut visit, busy: _busy } = self;
+        let Self { client, plane, record, mut visit, busy: _busy, charge: _charge } = self;
         // A cut drops this future, and the record with it.
         record.iter().for_each(|record| record.set_error(Some(Failure::Interrupted)));
         let Ok((client, plane)) = tokio::try_join!(client, plane) else { return };

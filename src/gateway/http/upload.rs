@@ -15,6 +15,7 @@ use tokio::time::{Instant, timeout};
 use tokio_util::sync::CancellationToken;
 
 use super::body::{Broken, Polled, poll_whole};
+use super::buffers::{self, Buffers};
 use super::session::RequestGuard;
 use crate::limits;
 
@@ -52,7 +53,7 @@ impl Unread {
     }
 
     fn abandon(self) {
-        let flags = &self.busy.0.flags;
+        let flags = &self.busy.session.flags;
         flags.stays_with_hyper.set(true);
         flags.unread_input.set(true);
     }
@@ -64,6 +65,9 @@ struct State {
     version: Version,
     /// Whether the client waits for `100 Continue`. hyper sends that when the body is first read.
     awaits_continue: bool,
+    /// Whether the client may pause for as long as it likes, as in a gRPC stream.
+    may_pause: bool,
+    buffers: Buffers,
     progress: Progress,
     /// All bytes read so far, or `None` once the body cannot be replayed.
     kept: Option<Vec<u8>>,
@@ -73,9 +77,13 @@ struct State {
 
 impl State {
     fn poll_frame(&mut self, context: &mut Context<'_>) -> Polled {
-        let Some(Unread { body, .. }) = &mut self.unread else { return Poll::Ready(None) };
+        let Some(Unread { body, busy }) = &mut self.unread else { return Poll::Ready(None) };
         self.awaits_continue = false;
-        let frame = ready!(poll_whole(body, self.version, context)?);
+        let polled = poll_whole(body, self.version, context);
+        busy.set_awaits_client(polled.is_pending() && !self.may_pause);
+        let kept = self.kept.as_ref().map_or(0, Vec::capacity);
+        self.buffers.follow(&polled, buffers::window(body, self.version) + kept);
+        let frame = ready!(polled?);
         if frame.as_ref().is_none_or(Frame::is_trailers) || body.is_end_stream() {
             self.unread = None;
         }
@@ -103,12 +111,16 @@ impl Upload {
         body: Incoming,
         version: Version,
         awaits_continue: bool,
+        may_pause: bool,
         busy: RequestGuard,
+        buffers: Buffers,
     ) -> Self {
         Self(Arc::new(Mutex::new(State {
             unread: Some(Unread { body, busy }),
             version,
             awaits_continue,
+            may_pause,
+            buffers,
             progress: Progress { at: Instant::now(), waits: false, broken: false },
             kept: Some(Vec::new()),
             rewinds: 0,

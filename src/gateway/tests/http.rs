@@ -1,5 +1,6 @@
 //! Tests of `http` listeners with real clients and servers, and helpers for the submodules.
 
+mod budget;
 mod connections;
 mod experiments;
 mod faults;

@@ -222,8 +222,8 @@ impl ProbeEnv {
         let handshake = self.tls.handshake(stream, &target.endpoint, tls.host, trust, protocol);
         let stream = Box::new(Box::pin(handshake).await?);
         progress.timings.tls = shaking.elapsed();
-        if let ProbeKind::Tls(probe) = &target.kind {
-            return certificate::judge(&stream, probe);
+        if let ProbeKind::Tls(_) = &target.kind {
+            return certificate::judge(&stream);
         }
         let http2 = http2 || stream.get_ref().1.alpn_protocol() == Some(b"h2");
         run_protocol(stream, target, http2, progress).await

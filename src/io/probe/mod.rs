@@ -32,6 +32,7 @@ mod travel;
 mod verify;
 
 pub use backlog::ProbeBacklog;
+pub use certificate::certificate_end;
 pub use exec::{HookError, Programs};
 pub use history::{History, HistoryError, RangeResult, RangeSeries};
 pub use http::is_probe;

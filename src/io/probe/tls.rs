@@ -168,7 +168,10 @@ fn with_alpn(protocol: Protocol, mut config: ClientConfig) -> Arc<ClientConfig> 
 
 /// Returns the name to verify the certificate against: the check's host or else the endpoint's,
 /// without port or trailing dot.
-fn server_name(endpoint: &Endpoint, host: &str) -> Result<ServerName<'static>, ProbeFault> {
+pub(super) fn server_name(
+    endpoint: &Endpoint,
+    host: &str,
+) -> Result<ServerName<'static>, ProbeFault> {
     let host = match Endpoint::try_from(host.to_owned()) {
         Ok(with_port) => with_port.host,
         Err(_) if host.is_empty() => endpoint.host.clone(),

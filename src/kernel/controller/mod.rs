@@ -92,8 +92,8 @@ pub use paths::readiness::{Readiness, ReadinessCheck, ReadinessSummary};
 pub use paths::received::PathReports;
 pub use paths::report::{
     AddressCheck, AddressChecked, CarrierChecks, CarrierKind, CarrierReport, ControllerReport,
-    GroupUsers, HttpCheck, PathCheck, PathResult, PlaneChecked, RequiredTarget, RoutePaths,
-    SecondaryChecked, UserCounts, WayIn, WayInCheck, WayInState,
+    GroupUsers, HttpCheck, PathCheck, PathResult, PlaneChecked, Reaction, RequiredTarget,
+    RoutePaths, SecondaryChecked, UserCounts, WayIn, WayInCheck, WayInState,
 };
 pub use paths::wiring::Wiring;
 pub use peer::RelayedReportPart;

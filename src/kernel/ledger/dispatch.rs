@@ -200,6 +200,9 @@ fn refusal_if_unsupported(ruleset: u32, command: &Command) -> Option<RefusalReas
         Command::JourneyCalled { .. } => (Ruleset::V14, "unknown variant `journey-called`"),
         Command::WakeEnded { .. } => (Ruleset::V12, "unknown variant `wake-ended`"),
         Command::Members(_) => (Ruleset::V9, "unknown variant `members`"),
+        Command::Token { change: super::TokenChange::LogOut { .. }, .. } => {
+            (Ruleset::V15, "unknown variant `log-out`")
+        }
         Command::Token { change, .. } if change.creates_proposer() => {
             (Ruleset::V11, "unknown variant `proposer`")
         }

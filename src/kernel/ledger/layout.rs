@@ -111,6 +111,7 @@ layout! {
     optional drains = ledger.freezes.drains(), unless drains.is_empty();
     optional work = ledger.freezes.work(), unless work.is_empty();
     optional logins = ledger.access.logins(), unless logins.is_empty();
+    optional logouts = ledger.access.logouts(), unless logouts.is_empty();
     required revision = ledger.routing.revision();
     required routes = ledger.routing.routes();
     required groups = ledger.groups.all();
@@ -134,7 +135,7 @@ layout! {
         ),
         members: MemberStore::restore(members),
         routing: RouteStore::restore(generation, revision, routes, serials, restores),
-        access: AccessStore::restore(tokens, logins),
+        access: AccessStore::restore(tokens, logins, logouts),
         events: EventStore::restore(events),
         approvals: ApprovalStore::restore(asks),
         drills: DrillStore::restore(drills),

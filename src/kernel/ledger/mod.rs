@@ -59,6 +59,7 @@ pub mod testing;
 
 pub use crate::policy::{Budget, FlapLimit, Mode, OutWhen, Policy, WhenBothDown, WhenSlow};
 pub use access::effect::{Affected, Effect, EffectKind};
+pub use access::logout::{Logouts, SessionId};
 pub use access::token::{TokenChange, TokenState};
 pub(crate) use alarm::audience::Addressee;
 pub use alarm::audience::{Audience, Severity};
@@ -336,6 +337,8 @@ pub mod limits {
     /// Maximum number of tokens, including revoked ones. The same limit applies separately to
     /// revoked names without a token. An expired token is removed when room is needed.
     pub const TOKENS: usize = 1_000;
+    /// Number of ended sessions that are told apart for one name. A further logout also ends older sessions.
+    pub const LOGOUTS: usize = 100;
     /// Minimum time between the expiry of a token and its removal, because the log's wall time may
     /// be ahead.
     pub const EXPIRED_FOR: Duration = Duration::from_secs(3600);

@@ -27,7 +27,7 @@ impl Ledger {
             self.settings.parts();
         let (generation, revision, routes, serials, restores) = self.routing.parts();
         let (controllers,) = self.members.parts();
-        let (tokens, logins) = self.access.parts();
+        let (tokens, logins, logouts) = self.access.parts();
         let (events,) = self.events.parts();
         let (asks,) = self.approvals.parts();
         let (drills,) = self.drills.parts();
@@ -47,6 +47,9 @@ impl Ledger {
         // The digest of a state without it must stay that of earlier releases.
         if !work.is_empty() {
             at.own(work);
+        }
+        if !logouts.is_empty() {
+            at.own(logouts);
         }
         restores.iter().for_each(|restored| at.own(restored));
         self.rewind.iter().for_each(|rewind| at.own(rewind));

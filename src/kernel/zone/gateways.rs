@@ -5,8 +5,8 @@ use std::net::IpAddr;
 
 use biplane_model::PlaneName;
 
-/// Returns the addresses in the order of an answer. Each address family keeps all of its addresses
-/// rather than none.
+/// Returns the addresses in the order of an answer. It has all of a family's addresses rather
+/// than none, unless those of IPv6 can be left to IPv4.
 ///
 /// The active plane's site comes first, which saves its users a round trip. A browser races the
 /// first address of each family, and would wait for minutes if both were at a lost site. So the
@@ -19,7 +19,11 @@ pub(crate) fn gateway_answer(
     let family = |is_of_family: fn(&IpAddr) -> bool| {
         let all = gateways.iter().flat_map(|(plane, ips)| ips.iter().map(move |ip| (plane, *ip)));
         let mut all: Vec<_> = all.filter(|(_, ip)| is_of_family(ip)).collect();
-        if all.iter().any(|(_, ip)| !withdrawn.contains(ip)) {
+        if gateways
+            .values()
+            .flatten()
+            .any(|ip| (is_of_family(ip) || ip.is_ipv4()) && !withdrawn.contains(ip))
+        {
             all.retain(|(_, ip)| !withdrawn.contains(ip));
         }
         all.sort_by_key(|(plane, _)| *plane != active);
@@ -53,9 +57,10 @@ mod tests {
     }
 
     #[test]
-    fn last_address_of_a_family_is_never_withdrawn() {
+    fn last_ipv4_address_is_never_withdrawn() {
         assert_eq!(answer("10.0.0.1", "10.0.0.2", "10.0.0.2"), "10.0.0.1");
         assert_eq!(answer("10.0.0.1", "10.0.0.2", "10.0.0.1 10.0.0.2"), "10.0.0.2 10.0.0.1");
-        assert_eq!(answer("10.0.0.1 ::1", "10.0.0.2", "10.0.0.1 ::1"), "::1 10.0.0.2");
+        assert_eq!(answer("10.0.0.1 ::1", "10.0.0.2", "10.0.0.1 ::1"), "10.0.0.2");
+        assert_eq!(answer("::1", "::2", "::1 ::2"), "::2 ::1");
     }
 }

@@ -75,17 +75,17 @@ fn tokens_file_is_parsed_and_token_is_matched_by_hash() {
     let (token, hash) = new_token([7; 32]);
     let tokens = Tokens::parse(&format!("# who\nann admin {hash}\n")).unwrap();
     let now = WallTime::of_date("2026-11-26").unwrap();
-    let ann = tokens.check(&token, now).unwrap();
+    let ann = tokens.check(&token_hash(&token), now).unwrap();
     assert_eq!((ann.name.as_str(), ann.role), ("ann", AccessRole::Admin));
-    assert!(tokens.check("bp_", now) == Err(TokenError::Unknown));
+    assert!(tokens.check(&token_hash("bp_"), now) == Err(TokenError::Unknown));
     for none in ["", "# nobody\n\n"] {
         assert!(Tokens::parse(none) == Err(TokenFileError::Empty));
     }
     let scoped = format!("bob operator {hash} groups=shop,mail until=2026-11-26");
     let tokens = Tokens::parse(&scoped).unwrap();
-    let refused = tokens.check(&token, now).unwrap_err().to_string();
+    let refused = tokens.check(&token_hash(&token), now).unwrap_err().to_string();
     assert!(refused.contains("it was valid until 2026-11-26T00:00:00.000Z"), "{refused}");
-    let bob = tokens.check(&token, WallTime(now.0 - 1)).unwrap();
+    let bob = tokens.check(&token_hash(&token), WallTime(now.0 - 1)).unwrap();
     assert_eq!((bob.role, bob.groups.len()), (AccessRole::Operator, 2));
     let faulty =
         [" groups=shop", " until=soon", " for=ever"].map(|end| format!("ann admin {hash}{end}"));
@@ -277,7 +277,7 @@ fn tokens_file_may_have_bom_and_reports_overridden_lines() {
     fs::write(&file, format!("\u{feff}ann admin {hash}\r\nbob viewer {hash}\r\n")).unwrap();
     let tokens = Tokens::load(file.path()).unwrap();
     assert_eq!(tokens.overridden(), [&PrincipalName::new("ann").unwrap()]);
-    assert_eq!(tokens.check("bp_a", WallTime(0)).unwrap().name.as_str(), "bob");
+    assert_eq!(tokens.check(&token_hash("bp_a"), WallTime(0)).unwrap().name.as_str(), "bob");
 }
 
 #[test]

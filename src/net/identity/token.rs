@@ -118,15 +118,14 @@ impl Tokens {
         self.entries.iter().all(|entry| entry.expires.is_some_and(|until| until <= now))
     }
 
-    /// Returns the owner of a token at `now`, or the reason for rejection. The comparison takes
+    /// Returns the owner of the token with this hash at `now`, or the reason for rejection. The comparison takes
     /// constant time.
-    pub fn check(&self, presented: &str, now: WallTime) -> Result<Principal, TokenError> {
-        let hash = token_hash(presented);
+    pub fn check(&self, hash: &str, now: WallTime) -> Result<Principal, TokenError> {
         let mut found = None;
         for entry in &self.entries {
             let pairs = entry.hash.bytes().zip(hash.bytes());
             let differs = pairs.fold(0, |differs, (a, b)| differs | (a ^ b));
-            if differs == 0 {
+            if differs == 0 && entry.hash.len() == hash.len() {
                 found = Some(entry);
             }
         }

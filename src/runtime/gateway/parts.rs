@@ -79,6 +79,9 @@ impl GatewayParts {
             connections: settings.connections,
             drain_timeout: settings.drain_timeout,
             access_log: settings.access_log.clone(),
+            threads: std::thread::available_parallelism()
+                .map_or(1, usize::from)
+                .min(biplane_gateway::limits::THREADS),
             ..GatewaySettings::new(settings.name.clone(), Incarnation::default())
         };
         let unreadable = |path: &Path, error: std::io::Error| IdentityError::File {

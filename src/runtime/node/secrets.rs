@@ -13,7 +13,7 @@ use biplane_files::{TEXT_BYTES, read_text};
 use biplane_io::dns::Transfers;
 use biplane_io::notify::Notifier;
 use biplane_model::{FieldValue, NotifyName, WatchedCertificate};
-use biplane_net::identity::{Current, OwnCertificate, TokenFileError, Tokens, watch_bundle};
+use biplane_net::identity::{Current, TokenFileError, Tokens, watch_bundle};
 use biplane_net::names::Names;
 use biplane_net::outbound::Outbound;
 
@@ -80,18 +80,14 @@ impl Secrets {
 
     /// Sets up single sign-on, if it is configured. An unusable file only prevents new logins, so it
     /// does not stop the controller.
-    pub(super) fn single_sign_on(
-        &self,
-        own: Current<Arc<OwnCertificate>>,
-        names: Names,
-    ) -> Option<Arc<SingleSignOn>> {
+    pub(super) fn single_sign_on(&self, names: Names) -> Option<Arc<SingleSignOn>> {
         let settings = self.started.oidc.clone()?;
         if let Err(why) = settings.check_files() {
             tracing::error!("nobody can log in here by single sign-on: {why}");
         }
         let latest = self.latest.clone();
         let outbound = move || Outbound::new(names.clone(), latest.get().proxy.clone());
-        Some(Arc::new(SingleSignOn::new(settings, own, Arc::new(outbound))))
+        Some(Arc::new(SingleSignOn::new(settings, Arc::new(outbound))))
     }
 
     /// Returns the reasons why changed files are not in use.
@@ -248,7 +244,7 @@ mod tests {
     }
 
     fn admits_ann(secrets: &Secrets) -> bool {
-        secrets.tokens.get().check("bp_ann", WallTime(0)).is_ok()
+        secrets.tokens.get().check(&token_hash("bp_ann"), WallTime(0)).is_ok()
     }
 
     #[test]

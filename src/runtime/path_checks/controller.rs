@@ -22,10 +22,10 @@ use futures_util::{FutureExt as _, StreamExt as _, stream};
 use tokio::sync::watch;
 use tokio::time::{Instant, sleep, timeout};
 
-use super::{secondaries, ways_in};
+use super::{certificates, secondaries, ways_in};
 use crate::limits::{
-    PATH_CHECK_EVERY, PATH_FAILURES, PATH_QUERY, PATH_RECHECK, PATH_RETRY, PATHS_AT_ONCE,
-    PUBLIC_ENDPOINTS_CHECKED, RARE_CHECK_EVERY,
+    CERTIFICATE_ENDS_EVERY, PATH_CHECK_EVERY, PATH_FAILURES, PATH_QUERY, PATH_RECHECK, PATH_RETRY,
+    PATHS_AT_ONCE, PUBLIC_ENDPOINTS_CHECKED, RARE_CHECK_EVERY,
 };
 use crate::node::effects::{Tools, run_endpoint_checks as check_public_endpoint};
 use crate::node::inbox::Inbox;
@@ -66,6 +66,7 @@ impl ControllerChecks {
             self.host_names(),
             self.public_endpoints(),
             self.name_servers(),
+            self.certificates(),
             self.receivers(),
             self.controllers(),
             self.departed_gateways(),
@@ -211,6 +212,15 @@ impl ControllerChecks {
             let pause = pause_after(faults.values());
             self.set(|report| &mut report.public_endpoints, faults);
             self.pause(&view, pause).await;
+        }
+    }
+
+    async fn certificates(&self) {
+        loop {
+            let (view, config) = self.configured().await;
+            let ending = certificates::ending(&self.tools.names, &config).await;
+            self.set(|report| &mut report.ending_certificates, ending);
+            self.pause(&view, CERTIFICATE_ENDS_EVERY).await;
         }
     }
 

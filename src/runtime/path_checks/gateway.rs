@@ -181,6 +181,7 @@ impl Carrier for GatewayCarrier {
             under_cut: self.gateway.copies_under_cut(),
             certificates,
             fault: self.not_renewed.get(),
+            shortage: self.gateway.shortage(),
             rejected_files: rejected.or_else(|| self.unsaved.get()),
             listeners: self.listeners(&public_addresses, &host_addresses),
             site,

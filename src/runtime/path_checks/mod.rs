@@ -5,6 +5,7 @@
 //! (`controller`).
 
 pub(super) mod carrier;
+mod certificates;
 pub(super) mod controller;
 pub(super) mod gateway;
 mod secondaries;

@@ -3,7 +3,9 @@
 use std::collections::BTreeMap;
 
 use biplane_io::probe::{public_handshake, unconnected};
-use biplane_kernel::controller::{ControllerReport, WayIn, WayInCheck, WayInState};
+use biplane_kernel::controller::{
+    ControllerReport, PathResult, Reaction, WayIn, WayInCheck, WayInState,
+};
 use biplane_kernel::ledger::limits::WAY_IN_DEAD;
 use biplane_model::Endpoint;
 use biplane_net::identity::Issuer;
@@ -24,10 +26,22 @@ enum Outcome {
     /// The handshake for the public name has succeeded, with a valid certificate from this issuer.
     Certified(Issuer),
     Failed(String),
+    /// Its host has refused the connection.
+    Closed(String),
     /// The server answers, and a user's client would refuse it.
     Refused(String),
     /// This host could not run the check.
     Skipped,
+}
+
+impl Outcome {
+    const fn reaction(&self) -> Option<Reaction> {
+        match self {
+            Self::Closed(_) => Some(Reaction::Refuses),
+            Self::Refused(_) => Some(Reaction::Accepts),
+            Self::Passed | Self::Certified(_) | Self::Failed(_) | Self::Skipped => None,
+        }
+    }
 }
 
 /// The past checks of one way in.
@@ -50,7 +64,7 @@ impl History {
                 (self.has_answered, self.failing_since) = (true, None);
                 return Some(WayInState::Open);
             }
-            Outcome::Failed(why) => why,
+            Outcome::Failed(why) | Outcome::Closed(why) => why,
             Outcome::Refused(why) => {
                 self.has_answered = true;
                 why
@@ -86,6 +100,7 @@ pub(super) async fn watch(views: Views, names: &Names, report: &watch::Sender<Co
                 report.send_if_modified(|report| {
                     let before = report.ways_in.len();
                     report.ways_in.retain(|way_in, _| wanted.contains_key(way_in));
+                    report.reactions.retain(|host, _| wanted.keys().any(|it| it.host == *host));
                     report.ways_in.len() < before
                 });
                 for (way_in, how) in wanted {
@@ -98,6 +113,11 @@ pub(super) async fn watch(views: Views, names: &Names, report: &watch::Sender<Co
             }
             Some((outcome, way_in, began)) = running.next() => {
                 let outcome = compare_issuers(&mut histories, &way_in, outcome);
+                let reaction = outcome.reaction();
+                report.send_if_modified(|it| match reaction {
+                    Some(reaction) => it.reactions.insert(way_in.host.clone(), reaction) != Some(reaction),
+                    None => it.reactions.remove(&way_in.host).is_some(),
+                });
                 let history = histories.get_mut(&way_in);
                 if let Some(state) = history.and_then(|it| it.record(began, Instant::now(), outcome)) {
                     report.send_if_modified(|it| it.ways_in.insert(way_in, state.clone()) != Some(state));
@@ -132,13 +152,15 @@ async fn check(names: &Names, way_in: &WayIn, how: WayInCheck) -> Outcome {
         let endpoint = Endpoint { host: way_in.host.clone(), port: *port };
         check_port(names, endpoint, way_in.public_name.as_deref(), how).boxed()
     };
+    let with_ports = |why: String| {
+        let ports: Vec<String> = way_in.ports.iter().map(u16::to_string).collect();
+        let noun = if ports.len() == 1 { "port" } else { "ports" };
+        format!("{why} ({noun} {})", ports.join(", "))
+    };
     match select_ok(way_in.ports.iter().map(at_port)).await {
         Ok((passed, _)) => passed,
-        Err(Outcome::Failed(why)) => {
-            let ports: Vec<String> = way_in.ports.iter().map(u16::to_string).collect();
-            let noun = if ports.len() == 1 { "port" } else { "ports" };
-            Outcome::Failed(format!("{why} ({noun} {})", ports.join(", ")))
-        }
+        Err(Outcome::Failed(why)) => Outcome::Failed(with_ports(why)),
+        Err(Outcome::Closed(why)) => Outcome::Closed(with_ports(why)),
         Err(other) => other,
     }
 }
@@ -149,9 +171,10 @@ async fn check_port(
     public_name: Option<&str>,
     how: WayInCheck,
 ) -> Result<Outcome, Outcome> {
-    let failure = |error: Unconnected| match error.is_own() {
-        true => Outcome::Skipped,
-        false => Outcome::Failed(unconnected(&error).to_string()),
+    let failure = |error: Unconnected| match unconnected(&error) {
+        _ if error.is_own() => Outcome::Skipped,
+        refused @ PathResult::Refused => Outcome::Closed(refused.to_string()),
+        other => Outcome::Failed(other.to_string()),
     };
     if how == WayInCheck::Handshake && public_name.is_none() {
         return knock(names, &endpoint, PATH_QUERY).await.map(|_| Outcome::Passed).map_err(failure);

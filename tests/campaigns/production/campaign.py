@@ -9,6 +9,7 @@ import time
 from pathlib import Path
 
 import application
+import flood
 import long_run
 import moving_address
 import on_call
@@ -112,13 +113,15 @@ def run_deployment(options):
                     took = application.install(deployment, application.APPLICATIONS[options.part])
                 elif options.part == "overlap":
                     took = overlap.install(deployment)
+                elif options.part == "flood":
+                    took = flood.install(deployment)
                 else:
                     took = deployment.install("--active-gateway-only" if options.layout == "active-gateway" else "")
                 print(f"ok     the guide, from empty hosts to the drills, in {took:.0f} s")
                 if options.layout == "moving-address":
                     moving_address.install(deployment)
                 # Without a drill, its standby is unproven.
-                (overlap.settle if options.part == "overlap" else Deployment.settle)(deployment)
+                (overlap.settle if options.part in ("overlap", "flood") else Deployment.settle)(deployment)
                 passed = run_part(deployment, options)
             finally:
                 deployment.heal()
@@ -142,6 +145,8 @@ def run_part(deployment, options):
         return application.prove(deployment, options.part, options.moves, options.names)
     if options.part == "overlap":
         return overlap.prove(deployment, options.names)
+    if options.part == "flood":
+        return flood.prove(deployment, int(*options.names or [600]))
     if options.part == "ordinary":
         return partial.ordinary_day(deployment, int(*options.names or [3600]))
     if options.part == "partial":
@@ -173,7 +178,7 @@ def run_part(deployment, options):
 
 def main():
     parser = argparse.ArgumentParser(prog="tests/campaign production")
-    parser.add_argument("part", nargs="?", default="faults", choices=["faults", "partial", "quiet", "ordinary", "quick", "standby", "firewalls", "on-call", "clients", "overlap", *application.APPLICATIONS])
+    parser.add_argument("part", nargs="?", default="faults", choices=["faults", "partial", "quiet", "ordinary", "quick", "standby", "firewalls", "on-call", "clients", "overlap", "flood", *application.APPLICATIONS])
     parser.add_argument("names", nargs="*")
     parser.add_argument("--layout", choices=["all-gateways", "active-gateway", "moving-address"], default="all-gateways")
     parser.add_argument("--moves", type=int, default=20, help="repetitions of each planned event")
@@ -189,7 +194,7 @@ def main():
         shares = [share for job in range(options.jobs) if (share := (options.names or known)[job :: options.jobs])]
     if options.part == "overlap" and (rounds := (options.names or ["200"])[0]).isdigit():
         shares = [[str(len(range(job, int(rounds), options.jobs))), str(job)] for job in range(options.jobs)]
-    clients = {"overlap": ["dockerd", "podman", "busybox", "btrfs"], "quick": ["chromium", "certutil"], "firewalls": ["ufw", "firewalld"], "clients": ["chromium", "certutil", "firefox-esr", "go", "java", "bird"]}
+    clients = {"flood": ["btrfs"], "overlap": ["dockerd", "podman", "busybox", "btrfs"], "quick": ["chromium", "certutil"], "firewalls": ["ufw", "firewalld"], "clients": ["chromium", "certutil", "firefox-esr", "go", "java", "bird"]}
     clients |= {name: [it.program, "gitea", "git", "btrfs"] for name, it in application.APPLICATIONS.items()}
     exit_unless_installed(PROGRAMS + sites.TOOLS + clients.get(options.part, []), ["psycopg2"], root=True)
     common = ["--binary", binary_or_build(options.binary, "release"), *["--keep"] * options.keep, "--layout", options.layout, "--moves", str(options.moves)]

@@ -197,15 +197,6 @@ fn expired_foreign_and_altered_tokens_and_tickets_are_refused() {
     let altered = format!("{statement}.{}", ticket.split_once('.').unwrap().1);
     assert_refused(whoami(&world, 1, &altered), 401, "its signature is wrong");
 
-    let passes = ask(&world, 0, &ticket, "/v1/login/passes", Some(json!({}))).unwrap();
-    let redeem = |node| {
-        ask(&world, node, "", "/v1/login/passes/redeem", Some(json!({ "pass": passes["b"] })))
-    };
-    assert_refused(redeem(2), 401, "is for another controller");
-    assert_eq!(redeem(1).unwrap()["expires"], whoami(&world, 0, &ticket).unwrap()["expires"]);
-    assert_refused(redeem(1), 401, "already used");
-    assert_refused(whoami(&world, 1, passes["b"].as_str().unwrap()), 401, "not known");
-
     // Another cluster has the same names, and the same provider.
     let settings = std::fs::read_to_string(world.file("a/controller.toml")).unwrap();
     let tables = settings[settings.find("\n[oidc]").unwrap()..]

@@ -148,11 +148,14 @@ async fn failover_applies_the_relay_log_and_old_primary_is_counted_and_cloned_ov
     assert_eq!(String::from_utf8_lossy(&saved).matches("\nCOMMIT/*!*/;").count(), 7);
 
     // An interrupted copy is never promoted, and is taken up again by the next agent.
+    let kept = east.directory.path().join("data.before-rebuild");
     let is_copying = async || {
+        let has_old_rows = kept.join("data/shop/orders.ibd").exists();
         // The link paces the copy. Under `clone_max_data_bandwidth`, it can end within a second.
         west.link.cut_after(100_000);
         let state = east.engine.state().await;
-        state.role == Rejoining
+        has_old_rows
+            && state.role == Rejoining
             && state.note.is_some_and(|it| it.contains(" MB") && !it.contains(": 0 of"))
     };
     tokio::select! {
@@ -167,6 +170,7 @@ async fn failover_applies_the_relay_log_and_old_primary_is_counted_and_cloned_ov
     engine.follow(&east.topology, None).await.unwrap();
     let state = engine.state().await;
     assert_eq!((state.role, state.streaming, state.fork), (Standby, true, Some(fork)));
+    assert!(!kept.exists());
     west.insert([61]).await;
     east.wait_until_applied(&west).await;
     assert_eq!(west.ids().await, Vec::from_iter((1..=50).chain([60, 61])));

@@ -228,6 +228,7 @@ async fn directory_that_cannot_be_set_aside_is_filled_once_an_operator_has_empti
     tokio::join!(east.initialise(), west.initialise());
     let data = west.server().data_dir().to_owned();
     let rejoin = Rejoin {
+        discards_aside: false,
         stage: Stage::Copying,
         aside: Some(data.with_file_name("missing").join("aside")),
         restore_command: None,

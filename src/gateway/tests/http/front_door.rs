@@ -52,14 +52,26 @@ async fn only_trusted_proxy_names_the_user_scheme_and_request_id() {
 
 #[tokio::test]
 async fn visitor_cannot_name_another_client() {
-    let names = ["X-Real-IP", "X_Real_IP", "Forwarded", "X-Forwarded-For", "X-Forwarded-Host", "CF-Connecting-IP"];
+    let names = [
+        "X-Real-IP",
+        "X_Real_IP",
+        "Forwarded",
+        "X-Forwarded-For",
+        "X-Forwarded-Host",
+        "CF-Connecting-IP",
+    ];
     let sent = String::from_iter(names.map(|it| format!("{it}: 192.0.2.66\r\n")));
     let answer = Site::start().await.world.fetch("GET /", &(sent + "x-real: kept\r\n")).await;
     assert!(!answer.contains("192.0.2.66") && answer.contains("x-real: kept"), "{answer}");
 
-    let site = Site::start_with(|mode, _| mode.trusted_proxies = vec![name("127.0.0.1".parse())]).await;
-    let answer = site.world.fetch("GET /", "x-real-ip: 192.0.2.66\r\nx-forwarded-for: 192.0.2.1\r\n").await;
-    assert_contains(&answer, &["x-real-ip: 192.0.2.1\n", "x-forwarded-for: 192.0.2.1, 127.0.0.1\n"]);
+    let site =
+        Site::start_with(|mode, _| mode.trusted_proxies = vec![name("127.0.0.1".parse())]).await;
+    let answer =
+        site.world.fetch("GET /", "x-real-ip: 192.0.2.66\r\nx-forwarded-for: 192.0.2.1\r\n").await;
+    assert_contains(
+        &answer,
+        &["x-real-ip: 192.0.2.1\n", "x-forwarded-for: 192.0.2.1, 127.0.0.1\n"],
+    );
 }
 
 #[tokio::test]

@@ -5,6 +5,8 @@ use futures_util::FutureExt as _;
 use tokio::task::unconstrained;
 
 use super::*;
+use crate::MemoryLimit;
+use crate::budget::{Budget, Charge, Holder};
 use crate::hold::{Activity, Hold};
 use crate::limits::{HELD, RELEASED_AT_FIRST, SESSION_IDLE};
 
@@ -64,13 +66,23 @@ async fn hold_of_tcp_connections_ends_without_controllers() {
     assert!(began.elapsed() >= Duration::from_millis(300));
 }
 
+fn requests_of_one_client(count: usize) -> Vec<Charge> {
+    let share = Budget::new(MemoryLimit::of_bytes(1 << 30)).share(Holder::client(local().ip()));
+    Vec::from_iter((0..count).map(|_| Charge::of_request(Arc::clone(&share), 0)))
+}
+
 #[tokio::test]
 async fn hold_refuses_at_its_limit_and_releases_a_few_at_a_time_in_order() {
-    let held = Arc::new(Hold::default());
+    let (held, requests) = (Arc::new(Hold::default()), requests_of_one_client(HELD));
+    let share = Arc::clone(&requests[0].share);
     held.follow(hold(10_000), false, || {});
-    let mut waiting = Vec::from_iter((0..HELD).map(|_| Box::pin(unconstrained(held.pass()))));
+    let mut waiting = Vec::from_iter((0..HELD).map(|_| Box::pin(unconstrained(held.pass(&share)))));
     assert!(waiting.iter_mut().all(|it| it.now_or_never().is_none()));
-    assert!(matches!(held.pass().now_or_never(), Some(None)));
+    assert!(matches!(held.pass(&share).now_or_never(), Some(None)));
+    assert!(
+        held.pass(&requests_of_one_client(1)[0].share).now_or_never().is_none(),
+        "another client waits"
+    );
 
     held.follow(None, false, || {});
     let first = in_time(waiting.remove(0)).await;
@@ -100,10 +112,11 @@ async fn database_connection_is_closed_only_after_its_query_is_answered() {
 
 #[tokio::test]
 async fn connection_that_stays_open_lets_the_next_one_go_on_after_its_first_answer() {
-    let held = Arc::new(Hold::default());
+    let (held, requests) = (Arc::new(Hold::default()), requests_of_one_client(HELD));
+    let share = Arc::clone(&requests[0].share);
     held.follow(hold(10_000), false, || {});
     let mut waiting =
-        Vec::from_iter((0..=RELEASED_AT_FIRST).map(|_| Box::pin(unconstrained(held.pass()))));
+        Vec::from_iter((0..=RELEASED_AT_FIRST).map(|_| Box::pin(unconstrained(held.pass(&share)))));
     assert!(waiting.iter_mut().all(|it| it.now_or_never().is_none()));
     held.follow(None, false, || {});
     let mut first = in_time(waiting.remove(0)).await.unwrap();

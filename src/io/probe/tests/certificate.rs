@@ -27,7 +27,7 @@ async fn server_for(
 }
 
 #[tokio::test]
-async fn check_requires_configured_days_of_validity() {
+async fn valid_certificate_passes_however_soon_it_ends() {
     let (address, roots, mut asked) = server_for(30, b"").await;
     let mut probing = probing_with(4, &[], roots);
     probing.start(at(address), ProbeKind::Tls(days(30)));
@@ -35,9 +35,7 @@ async fn check_requires_configured_days_of_validity() {
     assert_eq!(result.outcome, Ok(()));
     assert!(result.timings.tls > Duration::ZERO);
     assert_eq!(asked.recv().await, Some(Some("shop.test".to_owned())));
-    let output = wrong(probing.ask(address, ProbeKind::Tls(days(31))).await);
-    assert!(output.starts_with("the certificate is valid for 30 days more, until 20"), "{output}");
-    assert!(output.ends_with(", but the check requires 31"), "{output}");
+    assert_eq!(probing.ask(address, ProbeKind::Tls(days(31))).await, Ok(()));
 }
 
 #[tokio::test]

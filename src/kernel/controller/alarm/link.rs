@@ -39,6 +39,7 @@ fn page(ledger: &Ledger, alarm: &Alarm, phase: Phase) -> String {
             | AlarmKind::Clock
             | AlarmKind::GatewayLost
             | AlarmKind::GatewayBehind
+            | AlarmKind::GatewayFull
             | AlarmKind::Upgrade => "cluster",
             AlarmKind::Logins => "audit",
             // The console's start page lists every open alarm and approval request.

@@ -249,6 +249,16 @@ impl AlarmSources<'_> {
         let reports = self.soft.paths.reports();
         let expiries = Expiries { config, reports, me: self.cx.me, now: self.cx.now, wall };
         expiries.conditions(all);
+        for report in reports.carriers(self.cx.now).filter(|_| self.cx.ledger.knows_full_gateways())
+        {
+            if let Some(why) = &report.shortage {
+                all.add(
+                    AlarmKind::GatewayFull,
+                    report.gateway.as_str(),
+                    reasons::gateway_full(&report.gateway, why),
+                );
+            }
+        }
         for (id, known, site) in config.all_observers() {
             let id = &id;
             let name = known.as_str();

@@ -62,6 +62,12 @@ impl Expiries<'_> {
             if let Some(name) = self.config.name_of(id) {
                 self.note_files(&mut found, name.as_str(), &report.certificates);
             }
+            for (server, until) in &report.ending_certificates {
+                found.insert(
+                    format!("server {server}"),
+                    reasons::server_certificate_ending(server, until),
+                );
+            }
         }
         for report in self.reports.carriers(self.now) {
             let name = report.gateway.as_str();

@@ -8,7 +8,7 @@ use biplane_model::{GroupName, PlaneName, reasons};
 
 use super::finding::Finding;
 use super::finding::ReadinessTopic::Address;
-use super::report::{CarrierReport, ControllerReport, PathResult, WayIn, WayInState};
+use super::report::{CarrierReport, ControllerReport, PathResult, Reaction, WayIn, WayInState};
 use super::survey::{Survey, Target};
 use crate::ledger::{Plane, Withdrawal, WithdrawalCause};
 
@@ -185,14 +185,23 @@ impl Survey<'_> {
     }
 }
 
-/// Returns a controller's error for a gateway, if it reaches another one of that address family.
-/// Otherwise its own network may be at fault.
+/// Returns a controller's error for a gateway, if its own network cannot be at fault, and another gateway does better.
 fn vote_against<'a>(
     report: &'a ControllerReport,
     gateway: &PublicGateway<'_>,
     all: &[PublicGateway<'_>],
 ) -> Option<&'a String> {
     let state = |it: &PublicGateway<'_>| report.ways_in.get(&it.way_in);
-    let mut family = all.iter().filter(|it| it.address.is_ipv4() == gateway.address.is_ipv4());
-    state(gateway)?.error().filter(|_| family.any(|it| state(it) == Some(&WayInState::Open)))
+    let reaction = |it: &PublicGateway<'_>| report.reactions.get(&it.way_in.host).copied();
+    let is_better = |other: &PublicGateway<'_>| {
+        let is_of_family = other.address.is_ipv4() == gateway.address.is_ipv4();
+        if state(other) == Some(&WayInState::Open) {
+            return is_of_family || reaction(gateway) == Some(Reaction::Refuses);
+        }
+        // An authority tries only one address, so the other gets no certificate while this one is in DNS.
+        is_of_family
+            && reaction(other) == Some(Reaction::Accepts)
+            && reaction(gateway) != Some(Reaction::Accepts)
+    };
+    state(gateway)?.error().filter(|_| all.iter().any(is_better))
 }

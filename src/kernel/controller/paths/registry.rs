@@ -245,7 +245,7 @@ fn bounded(mut report: CarrierReport, config: &Cluster) -> CarrierReport {
         [used_by, file].into_iter().chain(&mut expiry.authority).for_each(shorten);
     }
     report.required.iter_mut().for_each(|required| shorten(&mut required.name));
-    report.rejected_files.iter_mut().for_each(shorten);
+    report.rejected_files.iter_mut().chain(&mut report.shortage).for_each(shorten);
     report.listeners.truncate(limits::LISTENERS_REPORTED);
     report.addresses.truncate(limits::LISTENERS_REPORTED);
     report.host_addresses.truncate(limits::LISTENERS_REPORTED);

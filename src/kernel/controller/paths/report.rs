@@ -7,7 +7,7 @@ use std::net::IpAddr;
 
 use biplane_model::{
     Endpoint, Epoch, Expiry, GatewayName, GroupName, Incarnation, MemberId, MemberName, NotifyName,
-    Pairs, PlaneName, PrincipalName, ServiceName, SiteName, WatchedCertificate,
+    Pairs, PlaneName, PrincipalName, ServiceName, SiteName, WallTime, WatchedCertificate,
 };
 use serde::{Deserialize, Serialize};
 
@@ -191,6 +191,9 @@ pub struct CarrierReport {
     /// why a driver rejected its changed `ca` or `token`. Only one target of a driver reports that.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub rejected_files: Option<String>,
+    /// What a gateway has run out of, if it has lately turned a client away.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub shortage: Option<String>,
     /// Why a driver cannot write to its target, or why a gateway gets no certificate by ACME.
     #[serde(default)]
     pub fault: Option<String>,
@@ -263,6 +266,7 @@ impl CarrierReport {
             controllers: BTreeSet::new(),
             certificates: Vec::new(),
             rejected_files: None,
+            shortage: None,
             fault: None,
             on_all_servers: None,
             required: None,
@@ -362,6 +366,15 @@ pub enum WayInState {
     Dead(String),
 }
 
+/// What a host does with a connection. Either shows that the controller has a path there.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "kebab-case")]
+pub enum Reaction {
+    /// It accepts it, although its certificate is of no use.
+    Accepts,
+    Refuses,
+}
+
 impl WayInState {
     pub(super) const fn error(&self) -> Option<&String> {
         match self {
@@ -397,6 +410,12 @@ pub struct ControllerReport {
     /// The state of each way in.
     #[serde(with = "Pairs", skip_serializing_if = "BTreeMap::is_empty")]
     pub ways_in: BTreeMap<WayIn, WayInState>,
+    /// What the hosts of the ways in that fail do with a connection, if they react.
+    #[serde(skip_serializing_if = "BTreeMap::is_empty")]
+    pub reactions: BTreeMap<String, Reaction>,
+    /// The end of each certificate that has fewer `days` left than a `tls` check asks for, by its server.
+    #[serde(skip_serializing_if = "BTreeMap::is_empty")]
+    pub ending_certificates: BTreeMap<String, WallTime>,
     /// The addresses of the host names in endpoints, upstreams and CNAMEs.
     pub resolved: BTreeMap<String, Vec<IpAddr>>,
     /// The result for each route's public endpoint: the error, or `None` if it passed.

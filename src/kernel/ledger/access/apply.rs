@@ -5,6 +5,7 @@ use std::sync::Arc;
 
 use biplane_model::{AccessRole, Incarnation, MemberId, PrincipalName, reasons, whole_ms};
 
+use super::logout::log_out;
 use super::person::{end_logins, person};
 use super::token::{TokenChange, TokenState};
 use crate::ledger::approval::apply::void_requests_of;
@@ -25,6 +26,7 @@ pub(crate) fn change_token(
         TokenChange::Create { role, .. } => reasons::token_created(&name, &role, &by),
         TokenChange::Revoke {} if person.is_some() => reasons::logins_ended(&name, &by),
         TokenChange::Revoke {} => reasons::token_revoked(&name, &by),
+        TokenChange::LogOut { .. } => reasons::logged_out(&name),
     };
     let made = Attribution { by, at: ledger.wall };
     let outcome = match change {
@@ -37,6 +39,10 @@ pub(crate) fn change_token(
             None => ledger.access.revoke_token(name.clone(), made, ruleset),
         }
         .inspect(|()| void_requests_of(ledger, entry, &name)),
+        TokenChange::LogOut { session, until } => {
+            log_out(ledger, name, session, until);
+            Ok(())
+        }
     };
     if outcome.is_ok() {
         ledger.emit(entry, EventKind::Token, None, text);

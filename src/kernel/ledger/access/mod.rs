@@ -2,6 +2,7 @@
 
 pub(super) mod apply;
 pub(super) mod effect;
+pub(super) mod logout;
 pub(super) mod person;
 pub(super) mod proposer;
 pub(super) mod rewind;

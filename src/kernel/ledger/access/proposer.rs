@@ -8,7 +8,7 @@
 use biplane_model::{AccessRole, PrincipalName, reasons};
 
 use crate::ledger::{
-    Command, Ledger, MemberCommand, RefusalReason, RequestKey, Ruleset, SwitchCommand,
+    Command, Ledger, MemberCommand, RefusalReason, RequestKey, Ruleset, SwitchCommand, TokenChange,
 };
 
 /// Returns whether the ledger has a token with this name and the role `proposer`.
@@ -26,7 +26,7 @@ pub(crate) fn is_from_proposer(ledger: &Ledger, switch: &SwitchCommand) -> bool 
 /// Returns the refusal if `by` is a proposer, and its command is not a proposal.
 pub(crate) fn beyond_role(ledger: &Ledger, command: &Command, by: &str) -> Option<RefusalReason> {
     let proposer = match command {
-        Command::Propose(_) => false,
+        Command::Propose(_) | Command::Token { change: TokenChange::LogOut { .. }, .. } => false,
         Command::Switch(switch) => is_from_proposer(ledger, switch),
         _ => has_proposer_token(ledger, by),
     };

@@ -8,6 +8,7 @@ use biplane_model::{
 };
 use serde::{Deserialize, Serialize};
 
+use super::logout::{Logouts, SessionId};
 use super::person::person;
 use crate::ledger::store::store;
 use crate::ledger::{Attribution, RefusalReason, limits};
@@ -54,6 +55,8 @@ pub enum TokenChange {
     /// Revokes the token, and every other credential with its name. For the name of a single
     /// sign-on login, it ends the person's logins so far.
     Revoke {},
+    /// Ends one session of a console, which would last `until` then at most. Since ruleset 15.
+    LogOut { session: SessionId, until: WallTime },
 }
 
 impl TokenChange {
@@ -70,6 +73,7 @@ store! {
         pub(super) tokens: Arc<BTreeMap<PrincipalName, Arc<TokenState>>>,
         /// The incarnation and sequence number of each controller's last report of failed logins.
         pub(super) logins: BTreeMap<MemberId, (Incarnation, u64)>,
+        pub(super) logouts: Arc<BTreeMap<PrincipalName, Logouts>>,
     }
 }
 

@@ -100,6 +100,15 @@ named! {
         Answers = "answers",
         /// Processes are away at a site whose work was announced, or whose plane is excluded.
         Work = "work",
+        /// A gateway is at a limit, and turns clients away. Since ruleset 15.
+        GatewayFull = "gateway-full",
+    }
+}
+
+impl crate::ledger::Ledger {
+    /// Returns whether every controller can read [`AlarmKind::GatewayFull`].
+    pub(crate) const fn knows_full_gateways(&self) -> bool {
+        self.has(crate::ledger::Ruleset::V15)
     }
 }
 
@@ -127,6 +136,7 @@ impl AlarmKind {
                 | Self::Answers
                 | Self::Budget
                 | Self::Work
+                | Self::GatewayFull
         )
     }
 

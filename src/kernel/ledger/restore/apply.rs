@@ -250,7 +250,11 @@ fn forget_controllers(ledger: &mut Ledger, entry: &mut Entry) {
     ledger.votes = VoteStore::default();
     faults::forget_removed(ledger);
     ledger.members = MemberStore::default();
-    ledger.access = AccessStore::restore(Arc::clone(ledger.tokens()), BTreeMap::new());
+    ledger.access = AccessStore::restore(
+        Arc::clone(ledger.tokens()),
+        BTreeMap::new(),
+        Arc::clone(ledger.access.logouts()),
+    );
     if !mutants::active(Mutant::M96RestoreKeepsIds) {
         Arc::make_mut(&mut ledger.settled).forget_requests();
     }

@@ -73,7 +73,7 @@ impl Ledger {
     }
 
     /// Keeps the withdrawals that a majority, an operator or the gateway asks for, unless they would leave
-    /// an address family empty. Earlier ones take precedence.
+    /// an address family empty. IPv6 may die out, since users fall back to IPv4. Earlier ones take precedence.
     pub(crate) fn valid_withdrawals(
         &self,
         group: &GroupName,
@@ -94,8 +94,11 @@ impl Ledger {
                 WithdrawalCause::Stops | WithdrawalCause::CutOff(_) => true,
                 WithdrawalCause::Excluded(plane) => self.drained().contains_key(plane),
             };
-            let has_other =
-                left.iter().any(|it| it != address && it.is_ipv4() == address.is_ipv4());
+            let falls_back = matches!(cause, WithdrawalCause::Dead { .. })
+                && self.has(crate::ledger::Ruleset::V15);
+            let stands_in =
+                |it: &IpAddr| it.is_ipv4() == address.is_ipv4() || (falls_back && it.is_ipv4());
+            let has_other = left.iter().any(|it| it != address && stands_in(it));
             is_agreed && has_other && left.remove(address)
         });
         wanted

@@ -20,6 +20,7 @@ catalogue! {
     driver_files_rejected(target, why) =
         "the driver of {target} does not use its changed files for any of its targets, and keeps the old ones: {why}";
     gateway_files_rejected(name, why) = "gateway {name} does not use its changed files, and keeps the old ones: {why}";
+    logged_out(name) = "{name} logged out of a console";
     logins_ended(name, by) = "all logins of {name} ended, by {by}";
     logins_failed(count, name, from) = "{count} failed logins at {name}, the last from {from}";
     maybe_same_person(ask) =
@@ -30,6 +31,8 @@ catalogue! {
     public_certificate_expired(user, file, until) =
         "the certificate of {user} has expired ({until:time}): renew {file}; the process loads it within seconds";
     public_certificate_not_renewed(name, why) = "gateway {name} gets no new certificate: {why}";
+    server_certificate_ending(server, until) =
+        "the certificate of the server {server} expires at {until:time}: renew it, or its `tls` check then fails";
     token_created(name, role, by) = "token of {name} made, {role}, by {by}"
         => "token {name} created with role {role}, by {by}";
     token_dropped(name, expired, for_whom) =

@@ -23,6 +23,9 @@ catalogue! {
     gateway_behind(name, groups, group, follows, current) =
         "gateway {name} follows outdated routes[ of {groups} groups]; for {group}, it follows epoch {follows} instead of \
          {current}: its users may still be on the old plane; check its log, and restart it";
+    gateway_full(name, why) =
+        "gateway {name} is full: {why}. Addresses that hold little are served first. Block that one, list it in \
+         `trusted_proxies` if it is a proxy, or raise the limit";
     gateway_name_shared(name) =
         "more than one gateway or driver has reported as {name}, and one that stops leaves its users on an old route: give \
          each its own `name`, start those that have stopped, and then run `biplane gateway remove {name}`";

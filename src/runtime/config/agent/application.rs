@@ -35,6 +35,11 @@ fn unit_name(text: &str) -> Result<String, String> {
             "`{text}` has no processes of its own, so its stop would prove nothing"
         ));
     }
+    if text.ends_with('@') || text.contains("@.") {
+        return Err(format!(
+            "`{text}` is a template, which cannot run: name each instance, as in worker@1"
+        ));
+    }
     if text.starts_with("biplane-") {
         return Err(format!("`{text}` must also run on the standby"));
     }

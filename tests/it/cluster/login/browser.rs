@@ -101,10 +101,10 @@ fn login_survives_its_provider_and_its_controller_and_approves_a_failover_at_ano
     until(LIMIT, || world.api_of(1).get("/v1/status"));
     page.shows("2 of 3 controllers");
     page.press("Log out");
-    page.shows("This browser may still be logged in at controller a.");
-    assert_eq!(page.0.value("location.origin"), c);
-    open(&mut page, &b);
     page.shows("Log in to Biplane");
+    until(LIMIT, || world.api_of(1).get("/v1/status"));
+    open(&mut page, &b);
+    page.shows("has logged out");
     page.logged_no_error(true);
 }
 

@@ -6,9 +6,9 @@ use biplane_model::HolderName;
 
 use super::*;
 use crate::controller::lease::waits::LeaseWaits;
-use crate::controller::limits;
 use crate::controller::publish_state::Publishing;
 use crate::controller::users::way_in::propose_withdrawals;
+use crate::controller::{Reaction, limits};
 use crate::lease::{Holder, Run};
 use crate::ledger::Command;
 use crate::switchover::HoldStage;
@@ -62,6 +62,57 @@ fn gateway_is_withdrawn_by_a_majority_that_reaches_another_and_never_counts_agai
         if expected.len() == 1 {
             assert_objection(&f, "is withdrawn from DNS");
         }
+    }
+}
+
+/// Lets all controllers find these hosts open, or failing with this reaction.
+fn all_find(f: &mut Fixture, open: &[&str], failing: &[(&str, Option<Reaction>)]) {
+    let mut report = ControllerReport::default();
+    for way_in in survey(f).way_in_checks().into_keys() {
+        let state = if open.contains(&way_in.host.as_str()) {
+            WayInState::Open
+        } else {
+            WayInState::Unreached("no".into())
+        };
+        report.ways_in.insert(way_in, state);
+    }
+    report.reactions =
+        failing.iter().filter_map(|(host, it)| Some(((*host).to_owned(), (*it)?))).collect();
+    for id in 1..=3 {
+        f.soft.paths.on_controller(&f.cx, &mut f.out, MemberId(id), Arc::new(report.clone()));
+    }
+}
+
+#[test]
+fn dead_gateway_is_withdrawn_for_one_that_still_needs_its_first_certificate() {
+    let mut f = with_all_gateways();
+    let [east, west] = WAYS_IN;
+    for (of_east, expected) in [
+        (None, &["west"][..]),
+        (Some(Reaction::Accepts), &["east", "west"]),
+        (Some(Reaction::Refuses), &["west"]),
+    ] {
+        all_find(&mut f, &[], &[(east, of_east), (west, Some(Reaction::Accepts))]);
+        assert_eq!(answer(&mut f), expected, "{of_east:?}");
+    }
+}
+
+#[test]
+fn all_ipv6_addresses_are_withdrawn_if_they_refuse_but_not_if_controllers_lack_a_path() {
+    let mut cluster = with_all_gateways().cx.ledger.config().unwrap().as_ref().clone();
+    let ipv6 = ["2001:db8::1", "2001:db8::2"];
+    for (addresses, more) in
+        cluster.groups.get_mut(&shop()).unwrap().gateways.values_mut().zip(ipv6)
+    {
+        addresses.push(more.parse().unwrap());
+    }
+    let mut f = Fixture::new(cluster);
+    gateway_at(&mut f, 0);
+    gateway_at(&mut f, 1);
+    for (reaction, withdrawn) in [(None, 0), (Some(Reaction::Refuses), 2)] {
+        all_find(&mut f, &WAYS_IN, &ipv6.map(|host| (host, reaction)));
+        assert_eq!(answer(&mut f), ["east", "west"]);
+        assert_eq!(f.cx.ledger.withdrawn(&shop()).len(), withdrawn, "{reaction:?}");
     }
 }
 
