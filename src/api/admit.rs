@@ -17,7 +17,7 @@ use serde::Deserialize;
 use tokio::sync::OwnedSemaphorePermit;
 
 use super::ApiState;
-use super::console::session::{Credential, Session};
+use super::console::session::{self, Credential, Session};
 use super::console::{self, cookie};
 use super::extract::read_body;
 use super::login_rate::LoginFailure;
@@ -65,7 +65,8 @@ pub(super) async fn admit(
     let is_console = console::is_console(request.uri().path(), headers);
     let by_cookie =
         !headers.contains_key(header::AUTHORIZATION) && cookie::session(headers).is_some();
-    let removal = by_cookie.then(|| cookie::clear(headers));
+    // A page at another port can cause a request without the key, which must not end a login.
+    let removal = (by_cookie && headers.contains_key(session::KEY)).then(|| cookie::clear(headers));
     // A login is authenticated by its body. If it fails, the cookie of an earlier login may still
     // be valid.
     let logs_in =

@@ -16,7 +16,7 @@ use super::command::command;
 use super::extract::{Named, Payload};
 use super::limits::BODY_BYTES;
 use super::problem::{Problem, ProblemKind};
-use super::read::{ReadState, no_such, no_such_of};
+use super::read::{ReadState, no_such};
 
 /// One token, as `GET /v1/tokens` shows it.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -112,13 +112,12 @@ pub(super) async fn revoke(
         stored.contains_key(it) || (state.has_token)(it) || PersonId::in_name(it.as_str()).is_some()
     };
     let Some(name) = PrincipalName::new(&name).ok().filter(is_known) else {
-        let problem =
-            no_such_of("token", &name, "/v1/tokens", stored.keys().map(PrincipalName::as_str));
-        let next = format!(
-            "{}. For a client certificate, run `biplane token revoke NAME --certificate`",
-            problem.next
-        );
-        return Err(Problem { next, ..problem });
+        let next = "`biplane token list` shows the names. For a client certificate, run `biplane token revoke NAME --certificate`";
+        return Err(Problem::new(
+            ProblemKind::NotFound,
+            format!("there is no token called `{name}`"),
+            next,
+        ));
     };
     command(&state, &principal, Action::Token { name, change: TokenChange::Revoke {} }).await
 }

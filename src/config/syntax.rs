@@ -10,8 +10,8 @@ use toml::de::{DeTable, Error};
 use super::fault::Fault;
 use super::size::measure;
 
-/// A text with more tokens is parsed only up to its first error, because the parser keeps each one.
-const RECOVERED_TOKENS: usize = 250_000;
+/// Of a longer text, only the first syntax error is reported. The parser keeps each one, and may find one in every byte.
+const RECOVERED_BYTES: usize = 128 << 10;
 /// The part of a line that is searched for the cause of an error.
 const SEARCHED_BYTES: usize = 200;
 
@@ -24,7 +24,8 @@ const BARE: &str = "string values must be quoted";
 const EXTENDS: &str = "cannot extend value";
 
 fn tables_and_errors(text: &str) -> Result<(Spanned<DeTable<'_>>, Vec<Error>), Fault> {
-    if measure(text)? <= RECOVERED_TOKENS {
+    measure(text)?;
+    if text.len() <= RECOVERED_BYTES {
         return Ok(DeTable::parse_recoverable(text));
     }
     Ok((DeTable::parse(text).map_err(|error| of_error(text, &error))?, Vec::new()))

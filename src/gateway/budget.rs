@@ -5,6 +5,7 @@
 //!
 //! Buffers belong to hyper and rustls, so a *charge* estimates them from what has passed through them.
 
+use std::cmp::Reverse;
 use std::collections::{BTreeMap, HashMap};
 use std::fmt;
 use std::net::{IpAddr, Ipv6Addr};
@@ -58,10 +59,8 @@ impl Room {
     }
 
     /// Returns whether an address that holds this much must give way.
-    fn displaces(self, resource: Resource, used: usize, held: usize) -> bool {
-        // Nothing but memory can outgrow its reserve, and that would end the process.
-        let is_spent = resource == Resource::Memory && used > self.total();
-        is_spent || (used > self.crowded() && held > self.reserve / 2)
+    const fn displaces(self, used: usize, held: usize) -> bool {
+        used > self.crowded() && held > self.reserve / 2
     }
 }
 
@@ -152,13 +151,13 @@ impl Budget {
         share
     }
 
-    fn most_holding(&self, resource: Resource) -> Option<Arc<Share>> {
+    /// Returns the shares, each with what it holds, the largest first.
+    fn by_size(&self, resource: Resource) -> Vec<(usize, Arc<Share>)> {
         // Dropping a share takes this lock.
         let shares = Vec::from_iter(lock(&self.shares).values().filter_map(Weak::upgrade));
+        let mut shares = Vec::from_iter(shares.into_iter().map(|it| (it.held(resource), it)));
+        shares.sort_unstable_by_key(|(held, _)| Reverse(*held));
         shares
-            .into_iter()
-            .filter(|it| !lock(&it.cuts).is_empty())
-            .max_by_key(|it| it.held(resource))
     }
 
     fn recent_shortage(&self) -> Option<Shortage> {
@@ -184,21 +183,26 @@ impl Budget {
         Some(format!("{what}, and it has turned away {holder}"))
     }
 
-    /// Cuts the newest connections of the address that holds most, if it must give way. Returns whether it did.
-    fn displace(&self, resource: Resource, room: Room, used: usize) -> bool {
+    /// Cuts the newest connections of the addresses that hold most, if they must give way. Returns whether any must.
+    fn displace(&self, resource: Resource, room: Room, mut used: usize) -> bool {
         if used <= room.crowded() {
             return false;
         }
-        let Some(share) = self.most_holding(resource) else { return false };
-        let held = share.held(resource);
-        if held == 0 || !room.displaces(resource, used, held) {
-            return false;
+        let before = used;
+        for (held, share) in self.by_size(resource) {
+            // Nothing but memory can outgrow its reserve, and that would end the process.
+            let is_spent = resource == Resource::Memory && used > room.total();
+            if held == 0 || !(is_spent || room.displaces(used, held)) {
+                break;
+            }
+            let (mut cuts, excess) = (lock(&share.cuts), held.min(used - room.limit));
+            let count = (cuts.len() * excess).div_ceil(held);
+            std::iter::from_fn(|| cuts.pop_last()).take(count).for_each(|(_, cut)| cut.cancel());
+            share.note_shortage(resource);
+            // What is being freed is no reason to cut the next address.
+            used -= excess;
         }
-        let mut cuts = lock(&share.cuts);
-        let count = (cuts.len() * (used - room.limit)).div_ceil(held);
-        std::iter::from_fn(|| cuts.pop_last()).take(count).for_each(|(_, cut)| cut.cancel());
-        share.note_shortage(resource);
-        true
+        used < before
     }
 }
 
@@ -359,8 +363,7 @@ impl Charge {
             return true;
         }
         budget.is_crowded.notify_one();
-        let gives_way =
-            room.displaces(Resource::Memory, charged, self.share.held(Resource::Memory));
+        let gives_way = room.displaces(charged, self.share.held(Resource::Memory));
         if gives_way {
             self.share.note_shortage(Resource::Memory);
         }

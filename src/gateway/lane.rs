@@ -80,6 +80,8 @@ pub(super) struct Lane {
     requests: OnceLock<Requests>,
     /// The round-trip time to the plane, in milliseconds. It is added to `connect_timeout`.
     round_trip_ms: AtomicU64,
+    /// The number of connections that the plane has accepted, and of its responses.
+    heard: AtomicU64,
 }
 
 #[derive(Debug)]
@@ -135,6 +137,7 @@ impl Lane {
             ended,
             requests: OnceLock::new(),
             round_trip_ms,
+            heard: AtomicU64::new(0),
         }
     }
 
@@ -145,6 +148,7 @@ impl Lane {
 
     /// Records the duration of a successful connect as the round-trip time.
     pub(super) fn connected_in(&self, took: Duration) {
+        self.heard.fetch_add(1, Ordering::Relaxed);
         let measured = whole_ms(RoundTrip::allowance(took));
         // All threads read this value for each connection, so write it only when it changes.
         if self.round_trip_ms.load(Ordering::Relaxed) != measured {
@@ -156,6 +160,10 @@ impl Lane {
     /// the longest supported round trip.
     pub(super) fn connect_timed_out(&self) {
         self.round_trip_ms.fetch_max(whole_ms(RoundTrip::SUPPORTED), Ordering::Relaxed);
+    }
+
+    pub(super) fn times_heard(&self) -> u64 {
+        self.heard.load(Ordering::Relaxed)
     }
 
     fn labels(&self, result: Option<&'static str>) -> Vec<Label> {
@@ -222,6 +230,7 @@ impl Lane {
         requests.results[served.place()].increment(1);
         if let RequestOutcome::Status(_, wait) = served {
             requests.duration.record(wait);
+            self.heard.fetch_add(1, Ordering::Relaxed);
         }
         if served != RequestOutcome::Cancelled {
             lock(&requests.recent).at(now)[0].count(served.wait());

@@ -23,6 +23,12 @@ pub(crate) const HTTP2_BYTES: usize = 32 * 1024;
 pub(crate) const FIRST_BUFFER: usize = 8 * 1024;
 /// Estimated memory of a request and its connection to a plane, without its head, in bytes.
 pub(crate) const REQUEST_BYTES: usize = 24 * 1024;
+/// Estimated memory of a request that the gateway answers itself, in bytes.
+pub(crate) const REFUSAL_BYTES: usize = 2 * 1024;
+/// A refused request with more headers loses them at once, also for the access log.
+pub(crate) const REFUSED_HEADERS: usize = 50;
+/// What the unfinished headers of an HTTP/2 request may take, in bytes. One byte can stand for a whole header.
+pub(crate) const OPEN_HEADERS_BYTES: usize = 640 * 1024;
 /// What a header needs besides its text, in bytes.
 pub(crate) const HEADER_BYTES: usize = 128;
 /// Linux keeps at most this many bytes of a response that it cannot send yet. It would take megabytes.
@@ -47,6 +53,8 @@ pub const PIPE_BYTES: usize = 512 * 1024;
 /// Default connect timeout, to which the round trip to the plane is added. After it, the other
 /// plane is tried.
 pub const CONNECT: Duration = Duration::from_millis(250);
+/// Maximum number of attempts to connect to a plane that has no alternative, while it answers others.
+pub(crate) const CONNECTS_TO_BUSY_PLANE: u32 = 10;
 /// Maximum time for which an early connection waits for the first route table.
 pub const FIRST_TABLE: Duration = Duration::from_secs(2);
 /// Maximum time for which a connection of an exclusive group waits for a missing lease. The

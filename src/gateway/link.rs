@@ -119,9 +119,25 @@ pub(super) async fn open(
 ) -> Result<Link, LinkError> {
     let entry = &to.entry;
     let mut entries = route.entry.subscribe();
+    let connect = async {
+        let has_alternative = to.has_siblings() || !(entry.exclusive || entry.no_fallback);
+        let mut attempts = if has_alternative { 1 } else { limits::CONNECTS_TO_BUSY_PLANE };
+        loop {
+            let (began, heard) = (Instant::now(), to.lane.times_heard());
+            let link = enter_and_connect(shared, route, to, client).await;
+            attempts -= 1;
+            // A plane that answers others meanwhile is busy, or a full link has lost the packet.
+            let is_busy = matches!(link, Err(LinkError::Plane))
+                && began.elapsed() >= shared.settings.load().connect_timeout
+                && to.lane.times_heard() != heard;
+            if !is_busy || attempts == 0 {
+                return link;
+            }
+        }
+    };
     let link = tokio::select! {
         biased;
-        link = enter_and_connect(shared, route, to, client) => link,
+        link = connect => link,
         () = overtaken(&mut entries, entry.epoch) => Err(LinkError::Moved),
     };
     // If the group became exclusive while connecting, the wait for the gate to empty may have

@@ -132,6 +132,8 @@ async fn cookie_without_its_key_opens_nothing() {
     let (own, other) =
         (Browser::with(&server, TOKEN).await, Browser::with(&server, "viewer-token").await);
     assert_eq!(own.ask(&server, "GET", "/v1/status").await.status, 200);
+    let image = Browser { key: "x-key: none".to_owned(), ..own.clone() };
+    assert_eq!(image.ask(&server, "GET", "/v1/status").await.header("set-cookie"), None);
     let session = own.cookie.rsplit_once('=').unwrap().1;
     for instead in ["x-key: none".to_owned(), other.key, format!("authorization: Bearer {session}")]
     {

@@ -238,6 +238,7 @@ async fn apply_to(
     }
     let removals = plan.removals.as_deref().unwrap_or_default();
     let RemovalArgs { no_removals, allow_removal } = args.removals;
+    let flag = if no_removals { "--no-removals" } else { "--allow-removal" };
     let no_removals = no_removals || !allow_removal.is_empty();
     let refused = unallowed(removals, &allow_removal, before.as_ref());
     let subjects: Vec<Subject> = refused.removals.iter().filter_map(|it| Subject::of(it)).collect();
@@ -249,12 +250,12 @@ async fn apply_to(
     }
     if no_removals && !refused.removals.is_empty() {
         let listed = shown && plan.removals.as_ref() == Some(&refused.removals);
-        return Err(refused_removals("--no-removals", &refused, listed));
+        return Err(refused_removals(flag, &refused, listed));
     }
     if no_removals && !doubts.faults.is_empty() {
         return Err(Failure::failed(
-            "--no-removals refuses a changed address that looks wrong",
-            "correct it, or leave out --no-removals if it is right",
+            format!("{flag} refuses a changed address that looks wrong"),
+            format!("correct it, or leave out {flag} if it is right"),
         ));
     }
     if args.dry_run {

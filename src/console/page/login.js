@@ -94,7 +94,7 @@ export async function logOut(everywhere) {
       await send({ path: "/v1/logout", patience: 8000 });
     });
   } catch (error) {
-    return tell(`You are still logged in. ${error.message}`);
+    return tell(`You are still logged in. ${error.message} Try again, or open another controller and log out there.`);
   }
   forgetPasses();
 }

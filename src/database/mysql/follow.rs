@@ -50,7 +50,7 @@ impl Mysql {
         });
         let primary = match (source.and_then(|it| require_primary(it, other)), channel) {
             (Ok(primary), _) => primary,
-            (Err(_), Some(channel)) => return resume(&mut session, channel).await,
+            (Err(_), Some(channel)) => return self.resume(&mut session, channel).await,
             (Err(error), None) => return Err(error),
         };
         if primary.uuid == own.uuid {
@@ -120,43 +120,46 @@ impl Mysql {
             session.run(&format!("SET PERSIST replica_net_timeout = {SILENCE_SECONDS}")).await?;
         }
         let login = &self.settings.login;
-        let password = login.read_password()?.unwrap_or_default();
         let statement = format!(
             "CHANGE REPLICATION SOURCE TO SOURCE_HOST = {}, SOURCE_PORT = {}, SOURCE_USER = {}, \
-             SOURCE_PASSWORD = {}, SOURCE_AUTO_POSITION = 1, {QUICK_RECONNECT}, {transport}",
+             SOURCE_PASSWORD = '', SOURCE_AUTO_POSITION = 1, {QUICK_RECONNECT}, {transport}",
             quote(&host_of(source)),
             source.port(),
             quote(&login.user),
-            quote(&password),
         );
-        session.run_secret(&statement, &password).await?;
-        Ok(session.run("START REPLICA").await?)
+        session.run(&statement).await?;
+        self.start_replica(session, &login.user).await
     }
 
-    /// Makes a replica connect now, since its source is known to be there.
-    async fn reconnect(&self, session: &mut Session, channel: &Channel) -> Result<(), EngineError> {
-        const ACCESS_DENIED: u64 = 1045;
-        resume(session, channel).await?;
-        if channel.is_receiving() {
+    /// Starts the threads of a channel that logs in as `user`. The server would store the agents' password in a table, and
+    /// so in its backups, unless it gets it with each start.
+    async fn start_replica(&self, session: &mut Session, user: &str) -> Result<(), EngineError> {
+        let login = &self.settings.login;
+        if user != login.user {
+            return Ok(session.run("START REPLICA").await?);
+        }
+        let password = login.read_password()?.unwrap_or_default();
+        let statement =
+            format!("START REPLICA USER = {} PASSWORD = {}", quote(user), quote(&password));
+        Ok(session.run_secret(&statement, &password).await?)
+    }
+
+    /// Starts the threads of a replica. This keeps the relay log.
+    async fn resume(&self, session: &mut Session, channel: &Channel) -> Result<(), EngineError> {
+        if semisync::prepare_replica(session).await? {
+            session.run("STOP REPLICA IO_THREAD").await?;
+        } else if channel.is_receiving() && channel.is_applying() {
             return Ok(());
         }
-        session.run("STOP REPLICA IO_THREAD").await?;
-        let login = &self.settings.login;
-        // The password may have been replaced. A change keeps the relay log only while the applier
-        // runs.
-        if channel.status.number("Last_IO_Errno") == ACCESS_DENIED
-            && channel.status.text("Source_User") == login.user
-            && channel.is_applying()
-        {
-            let password = login.read_password()?.unwrap_or_default();
-            let statement = format!(
-                "CHANGE REPLICATION SOURCE TO SOURCE_PASSWORD = {} FOR CHANNEL {}",
-                quote(&password),
-                quote(channel.status.text("Channel_Name"))
-            );
-            session.run_secret(&statement, &password).await?;
+        self.start_replica(session, channel.status.text("Source_User")).await
+    }
+
+    /// Makes a replica connect now, since its source is known to be there. After a restart, it lacks the password.
+    async fn reconnect(&self, session: &mut Session, channel: &Channel) -> Result<(), EngineError> {
+        if !channel.is_receiving() {
+            session.run("STOP REPLICA IO_THREAD").await?;
         }
-        Ok(session.run("START REPLICA IO_THREAD").await?)
+        self.resume(session, channel).await
     }
 
     pub(super) async fn wait_for_stream(&self, session: &mut Session) -> Result<(), EngineError> {
@@ -174,16 +177,6 @@ impl Mysql {
             sleep(POLL).await;
         }
     }
-}
-
-/// Starts the threads of a replica. This keeps the relay log.
-async fn resume(session: &mut Session, channel: &Channel) -> Result<(), EngineError> {
-    if semisync::prepare_replica(session).await? {
-        session.run("STOP REPLICA IO_THREAD").await?;
-    } else if channel.is_receiving() && channel.is_applying() {
-        return Ok(());
-    }
-    Ok(session.run("START REPLICA").await?)
 }
 
 pub(super) fn require_primary(

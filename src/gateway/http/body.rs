@@ -302,7 +302,7 @@ pub(super) struct ResponseBody {
     source: Source,
     record: Option<Box<Record>>,
     busy: RequestGuard,
-    /// Absent for a refused request.
+    /// Absent if a tunnel has taken the charge.
     buffers: Option<Buffers>,
     is_multiplexed: bool,
 }
@@ -392,14 +392,18 @@ impl Body for ResponseBody {
         if let (Some(record), Some(data)) = (record, frame.as_ref().and_then(Frame::data_ref)) {
             record.sent(data.len() as u64);
         }
+        let least = if matches!(source, Source::Plane(_)) {
+            limits::FIRST_BUFFER
+        } else {
+            limits::REFUSAL_BYTES
+        };
         let piece = |bytes: Bytes| {
             let mut unsent = is_multiplexed.then(|| busy.session.begin());
             unsent.iter_mut().for_each(|it| it.set_awaits_client(true));
             // A piece keeps the buffer alive that it was read into. HTTP/1 queues only a few small ones.
             let charged = buffers.as_ref().filter(|it| *is_multiplexed || it.have_grown());
-            let charge = charged.map(|it| {
-                Charge::of_buffer(&it.charge.share, bytes.len().max(limits::FIRST_BUFFER))
-            });
+            let charge =
+                charged.map(|it| Charge::of_buffer(&it.charge.share, bytes.len().max(least)));
             Piece { bytes, _busy: unsent, _charge: charge }
         };
         Poll::Ready(frame.map(|frame| Ok(frame.map_data(piece))))

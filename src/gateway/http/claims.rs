@@ -3,39 +3,50 @@
 use hyper::header::{COOKIE, HeaderMap, HeaderName, HeaderValue};
 
 /// The headers by which proxies and CDNs name a client, besides those that begin with `x-forwarded`.
-const NAME_A_CLIENT: [&str; 14] = [
+const NAME_A_CLIENT: [&str; 25] = [
     "cf-connecting-ip",
     "cf-connecting-ipv6",
     "client-ip",
+    "cloudfront-viewer-address",
     "fastly-client-ip",
     "fly-client-ip",
     "forwarded",
     "forwarded-for",
+    "proxy-client-ip",
+    "remote-addr",
+    "remote-host",
     "true-client-ip",
+    "wl-proxy-client-ip",
+    "x-appengine-user-ip",
     "x-azure-clientip",
+    "x-azure-socketip",
     "x-client-ip",
     "x-cluster-client-ip",
     "x-envoy-external-address",
     "x-original-forwarded-for",
+    "x-originating-ip",
+    "x-proxyuser-ip",
     "x-real-ip",
+    "x-remote-addr",
+    "x-remote-ip",
 ];
 const OF_A_PROXY: &str = "x-forwarded";
 /// The beginning of the names of the console's cookies. Browsers send them to every port of its host.
 const OF_THE_CONSOLE: &[u8] = b"__Host-biplane";
 
-/// CGI and its heirs read `_` in a name as `-`.
+/// CGI and its heirs read `_` in a name as `-`, and PHP also `.`.
 fn begins_with(name: &str, known: &str) -> bool {
     name.len() >= known.len()
         && name
             .bytes()
             .zip(known.bytes())
-            .all(|(is, known)| is == known || (is, known) == (b'_', b'-'))
+            .all(|(is, known)| is == known || (known == b'-' && matches!(is, b'_' | b'.')))
 }
 
 fn is_of_a_proxy(name: &HeaderName) -> bool {
     let name = name.as_str();
     // Most requests have no name that begins so.
-    matches!(name.as_bytes()[0], b'c' | b'f' | b't' | b'x')
+    matches!(name.as_bytes()[0], b'c' | b'f' | b'p' | b'r' | b't' | b'w' | b'x')
         && (begins_with(name, OF_A_PROXY)
             || NAME_A_CLIENT.iter().any(|it| it.len() == name.len() && begins_with(name, it)))
 }

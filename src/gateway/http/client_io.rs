@@ -12,6 +12,7 @@ use tokio::time::{Instant, Sleep, sleep};
 use tokio_rustls::server::TlsStream;
 use tokio_util::either::Either;
 
+use super::frames::Frames;
 use super::session::{Flags, Session};
 use super::target::RequestLine;
 use crate::budget::Charge;
@@ -33,6 +34,8 @@ pub(super) struct ClientIo {
     pub(super) session: Arc<Session>,
     /// Input that was looked at before hyper got the connection.
     again: Bytes,
+    /// Present for HTTP/2.
+    frames: Option<Box<Frames>>,
     charge: Charge,
     /// The memory that TLS and hyper need without input, in bytes.
     buffers: usize,
@@ -58,6 +61,7 @@ impl ClientIo {
             stream,
             session,
             again: Bytes::new(),
+            frames: None,
             charge,
             buffers: 0,
             received: 0,
@@ -74,11 +78,17 @@ impl ClientIo {
         self.charge.resize(self.buffers);
     }
 
+    pub(super) fn begin_http2(&mut self) {
+        self.frames = Some(Box::new(Frames::new()));
+        self.set_buffers(limits::HTTP2_BYTES);
+    }
+
     pub(super) fn read_again(&mut self, bytes: Bytes) {
         self.again = bytes;
     }
 
-    fn note_input(&mut self, bytes: usize) {
+    fn note_input(&mut self, input: &[u8]) -> io::Result<()> {
+        let bytes = input.len();
         let Flags { moved, upgraded, .. } = &self.session.flags;
         if bytes >= PROGRESS {
             moved.set(true);
@@ -90,7 +100,19 @@ impl ClientIo {
         }
         self.received = limits::HTTP_BUFFER.min(self.received + bytes);
         let grown = if self.received >= limits::FIRST_BUFFER { 2 * self.received } else { 0 };
-        self.charge.resize(self.buffers + grown);
+        let has_open_headers = self.frames.as_mut().is_some_and(|frames| {
+            frames.follow(input);
+            frames.has_open_headers
+        });
+        let headers = if has_open_headers { limits::OPEN_HEADERS_BYTES } else { 0 };
+        // The input of requests that were admitted may go on. Without one, thousands can grow at once.
+        if self.charge.resize(self.buffers + grown + headers)
+            || (self.session.is_busy() && !has_open_headers)
+        {
+            return Ok(());
+        }
+        self.session.cut().cancel();
+        Err(io::ErrorKind::OutOfMemory.into())
     }
 
     pub(super) fn socket(&self) -> &TcpStream {
@@ -112,10 +134,11 @@ impl AsyncRead for ClientIo {
             buffer.put_slice(&self.again.split_to(length));
             return Poll::Ready(Ok(()));
         }
-        let room = buffer.remaining();
+        let before = buffer.filled().len();
         ready!(Pin::new(&mut self.stream).poll_read(context, buffer))?;
-        self.note_input(room - buffer.remaining());
-        Poll::Ready(Ok(()))
+        Poll::Ready(
+            self.note_input(&buffer.filled()[before..]).inspect_err(|_| buffer.set_filled(before)),
+        )
     }
 }
 

@@ -3,7 +3,7 @@
 //!
 //! | file | responsibility |
 //! |---|---|
-//! | `server`, `preface`, `session` | a client's connection: TLS, HTTP version, idle timeout |
+//! | `server`, `frames`, `session` | a client's connection: TLS, HTTP version, idle timeout |
 //! | `http1`, `client_io`, `target` | an HTTP/1 connection, which has buffers only during a request |
 //! | `front`, `rules`, `files` | a listener, and the selection of a route by host and path |
 //! | `handler` | one request, from its arrival to its response |
@@ -31,6 +31,7 @@ mod failure;
 mod files;
 mod forward;
 mod forwarded;
+mod frames;
 mod front;
 mod grpc;
 mod handler;
@@ -45,7 +46,6 @@ mod paths;
 mod plain_end;
 mod plane;
 mod pool;
-mod preface;
 mod protocol;
 mod record;
 mod request;

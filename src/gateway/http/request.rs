@@ -90,7 +90,9 @@ impl Outgoing {
             Some(Failure::Connect)
         } else if hop.coding != Coding::Usual {
             Some(Failure::Coding)
-        } else if version == Version::HTTP_2 && head_bytes > limits::HEAD_BYTES as usize {
+        } else if version == Version::HTTP_2
+            && (head_bytes > limits::HEAD_BYTES as usize || headers.len() > limits::HEADER_LINES)
+        {
             // For HTTP/1, hyper applies this limit.
             Some(Failure::HeadTooLarge)
         } else if !share.has_memory_left() {
@@ -98,11 +100,16 @@ impl Outgoing {
         } else {
             host.as_ref().err().copied()
         };
+        if invalid.is_some() && headers.len() > limits::REFUSED_HEADERS {
+            // The refusal may have to wait for its turn, and nothing limits the number of refusals.
+            headers = HeaderMap::new();
+        }
         // The head is kept for another attempt, and copied for the plane.
         let copies = 2 * (head_bytes + headers.len() * limits::HEADER_BYTES);
-        let charge = invalid
-            .is_none()
-            .then(|| Charge::of_request(Arc::clone(&share), limits::REQUEST_BYTES + copies));
+        let charge = Some(match invalid {
+            None => Charge::of_request(Arc::clone(&share), limits::REQUEST_BYTES + copies),
+            Some(_) => Charge::of_buffer(&share, limits::REFUSAL_BYTES),
+        });
         let upload = (!body.is_end_stream()).then(|| {
             let expects = headers.remove(EXPECT).filter(|_| version == Version::HTTP_11);
             let awaits =

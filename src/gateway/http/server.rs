@@ -13,10 +13,10 @@ use tokio_util::either::Either;
 
 use super::client_io::{ClientIo, Stream};
 use super::failure::Failure;
+use super::frames::Preface;
 use super::front::HttpFrontend;
 use super::handler::Requests;
 use super::http1::Http1Connection;
-use super::preface::Preface;
 use super::session::Session;
 use crate::budget::Charge;
 use crate::client::{self, Accepted};
@@ -112,7 +112,7 @@ async fn serve_http1(session: &Arc<Session>, stream: Stream) {
 
 async fn serve_http2(session: &Arc<Session>, stream: Stream) {
     let mut io = ClientIo::new(stream, session);
-    io.set_buffers(limits::HTTP2_BYTES);
+    io.begin_http2();
     let preface = timeout(session.front.mode.idle_timeout, Preface::read(&mut io));
     let Some(Ok(Ok(Preface { bytes, window }))) = Box::pin(session.unless_cut(preface)).await
     else {

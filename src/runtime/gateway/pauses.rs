@@ -73,10 +73,18 @@ impl Failures {
         });
     }
 
-    /// Returns when this authority may get the next order.
+    /// Returns until when this authority wants no request.
+    pub(super) fn demanded(&self, directory: &str) -> WallTime {
+        self.demand
+            .as_ref()
+            .filter(|it| it.directory == directory)
+            .map(|it| it.until)
+            .unwrap_or_default()
+    }
+
+    /// Returns when it may get the next order.
     pub(super) fn next_order(&self, directory: &str) -> WallTime {
-        let demand = self.demand.as_ref().filter(|it| it.directory == directory);
-        demand.map_or(self.retry_at, |it| it.until.max(self.retry_at))
+        self.demanded(directory).max(self.retry_at)
     }
 
     pub(super) const fn have_failed_one_challenge(&self) -> bool {

@@ -137,11 +137,15 @@ impl Renewal {
         if let Some(stored) = &stored {
             self.take_advice(stored, progress).await;
             let due = progress.advised.map_or(stored.due, |it| it.min(stored.due));
-            if Clock.wall() < due {
+            if Clock.wall() < due
+                && progress.failures.demanded(&self.settings.directory) <= Clock.wall()
+            {
                 if std::mem::take(&mut progress.failures).count > 0 {
                     let _ = tokio::fs::remove_file(self.failures_file(name)).await;
                 }
                 progress.obstacle = None;
+            }
+            if Clock.wall() < due {
                 return due;
             }
         }
@@ -165,7 +169,9 @@ impl Renewal {
     }
 
     async fn take_advice(&self, stored: &Stored, progress: &mut Progress) {
-        if Clock.wall() < progress.advice_ends {
+        if Clock.wall()
+            < progress.advice_ends.max(progress.failures.demanded(&self.settings.directory))
+        {
             return;
         }
         let Ok(client) = self.client() else { return };

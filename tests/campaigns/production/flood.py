@@ -34,7 +34,7 @@ def start_clients(deployment: Deployment, role: str, seconds: int, addresses: li
 
 def gateway_status(deployment: Deployment) -> dict[str, int]:
     text = deployment.on("east", "cat /proc/$(systemctl show -P MainPID biplane-gateway)/status")
-    return {name: int(number) for name, number in re.findall(r"^(Pid|VmHWM):\s+(\d+)", text, re.M)}
+    return {name: int(number) for name, number in re.findall(r"^(Pid|VmHWM):\s+(\d+)", text, re.MULTILINE)}
 
 
 def prove(deployment: Deployment, seconds: int) -> bool:

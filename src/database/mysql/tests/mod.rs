@@ -171,6 +171,13 @@ async fn failover_applies_the_relay_log_and_old_primary_is_counted_and_cloned_ov
     let state = engine.state().await;
     assert_eq!((state.role, state.streaming, state.fork), (Standby, true, Some(fork)));
     assert!(!kept.exists());
+    let stored = east
+        .root()
+        .await
+        .row("SELECT User_name AS user, User_password AS password FROM mysql.slave_master_info")
+        .await
+        .unwrap();
+    assert_eq!((stored.text("user"), stored.text("password")), ("biplane", ""));
     west.insert([61]).await;
     east.wait_until_applied(&west).await;
     assert_eq!(west.ids().await, Vec::from_iter((1..=50).chain([60, 61])));

@@ -155,6 +155,31 @@ async fn stalled_upload_ends_only_in_a_full_gateway() {
 }
 
 #[tokio::test]
+async fn unfinished_headers_cost_their_sender_and_no_other_user() {
+    let of_http1 = format!("GET / HTTP/1.1\r\ncookie: {}", "x".repeat(60_000)).into_bytes();
+    let of_http2 = [
+        &b"PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n\0\0\0\x04\0\0\0\0\0\0\x08\0\x01\0\0\0\0\x01"[..],
+        &[0x93; 2048],
+    ]
+    .concat();
+    for head in [of_http1, of_http2] {
+        let (world, _east) =
+            site(|settings| settings.memory = MemoryLimit::of_bytes(8 << 20)).await;
+        let mut user = Client::on(connect_from(&world, ORDINARY).await).await;
+        let mut open = Vec::new();
+        for _ in 0..120 {
+            open.push(connect_from(&world, GREEDY).await);
+        }
+        until(|| world.gateway().connections() == 121).await;
+        for stream in &mut open {
+            let _ = stream.write_all(&head).await;
+        }
+        until(|| world.gateway().connections() < 100).await;
+        assert_eq!(user.get().await, "200 east");
+    }
+}
+
+#[tokio::test]
 async fn only_old_libcurl_gets_a_narrow_window() {
     let (world, _east) = site(|_| {}).await;
     for (own_window, expected) in [(32 << 20, NARROW_WINDOW), (6 << 20, STREAM_WINDOW)] {

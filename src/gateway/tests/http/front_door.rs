@@ -55,6 +55,8 @@ async fn visitor_cannot_name_another_client() {
     let names = [
         "X-Real-IP",
         "X_Real_IP",
+        "X.Forwarded.For",
+        "WL-Proxy-Client-IP",
         "Forwarded",
         "X-Forwarded-For",
         "X-Forwarded-Host",
