@@ -123,6 +123,8 @@ spec:
     {{- range .allowRemovals }}{{ $run = concat $run (list "--allow-removal" .) }}{{ end }}
   {{- else if not .allowRemovals }}
     {{- $run = append $run "--no-removals" }}
+  {{- else }}
+    {{- $run = append $run "--yes" }}
   {{- end }}
   {{- /* It is repeated, because the upgrade may be restarting the leader. */}}
   {{- $job := dict "name" "apply" "hook" "post-upgrade" "retries" 3 "run" $run "mounts" dict "tokenSecret" .tokenSecret }}

@@ -148,6 +148,8 @@ fn values_reach_the_manifests() {
     ] {
         assert!(changed.contains(part), "{part}\n{changed}");
     }
+    let allowing = render(&desk, "-f edge.yaml --set applyConfig.allowRemovals=true");
+    assert!(allowing.contains(r#","--yes"]"#), "{allowing}");
     assert_eq!(changed.matches("  blog.toml: ").count(), 3, "for the pods, and for each Job");
     assert!(!changed.contains(warning) && !changed.contains("runAsUser"), "{changed}");
 

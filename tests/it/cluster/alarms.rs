@@ -124,7 +124,8 @@ fn asking(pager: &Pager) -> World {
         pager.address
     );
     let file = written(&world, &(text + &notify), &[("mode = \"auto\"", "mode = \"ask\"")]);
-    let (code, output) = world.biplane(&["config", "apply", &file, "--reason", "ask first"]);
+    let (code, output) =
+        world.biplane(&["config", "apply", &file, "--reason", "ask first", "--yes"]);
     assert_eq!(code, Some(0), "{output}");
     world.wait_until_healthy(EAST);
     world

@@ -119,7 +119,7 @@ fn running_cluster_applies_and_rolls_back_configuration() {
     world.start_plane(EAST);
 
     // Roll back to the first configuration, which must stay active after all nodes restart.
-    run_ok(&world, &["config", "apply", "--kept", "1", "--reason", "no blog"]);
+    run_ok(&world, &["config", "apply", "--kept", "1", "--reason", "no blog", "--yes"]);
     assert_eq!(in_force(&world), own);
     (0..3).for_each(|node| world.kill_node(node));
     (0..3).for_each(|node| world.start_node(node));
@@ -162,7 +162,7 @@ fn invalid_configuration_is_refused_and_differing_file_only_warns() {
     let status = until(LIMIT, || world.api_of(node).get("/v1/status"));
     let warnings = status["warnings"].to_string();
     assert!(warnings.contains("differs from the active configuration 1"), "{warnings}");
-    run_ok(&world, &["config", "apply", &good]);
+    run_ok(&world, &["config", "apply", &good, "--yes"]);
     let differs = |wanted: bool| {
         until(LIMIT, || {
             let warnings = world.api_of(node).get("/v1/status")?["warnings"].to_string();

@@ -159,7 +159,7 @@ fn making_group_exclusive_cuts_connections_opened_while_shared() {
         std::fs::write(&file, text).unwrap();
         let file = file.to_str().expect("ASCII").to_owned();
         // Retry until the old lease has expired.
-        until(LIMIT, || match world.biplane(&["config", "apply", &file]) {
+        until(LIMIT, || match world.biplane(&["config", "apply", &file, "--yes"]) {
             (Some(0), output) => Ok(output),
             (_, output) => Err(output),
         })

@@ -126,14 +126,14 @@ fn observer_needs_own_certificate_and_entry_in_configuration() {
     let with = in_force(&world);
     let (without, _) = with.split_once("[observers.probe-2]").expect("it is the last");
     let file = written(&world, without, &[]);
-    run_ok(&world, &["config", "apply", &file]);
+    run_ok(&world, &["config", "apply", &file, "--yes"]);
     let output = world
         .observer("probe-2")
         .wait_for_line("not that of an observer of the configuration", LIMIT);
     assert!(output.contains("refuses this controller"), "{output}");
     assert!(!run_ok(&world, &["status", "--all"]).contains("probe-2"));
     let file = written(&world, &with, &[]);
-    run_ok(&world, &["config", "apply", &file]);
+    run_ok(&world, &["config", "apply", &file, "--yes"]);
     wait_for_observer(&world, "probe-2", "observer", "up");
     world.observer("probe-2").signal(Signal::TERM);
     assert!(world.observer("probe-2").ended(LIMIT).success());

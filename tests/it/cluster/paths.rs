@@ -16,7 +16,7 @@ fn with_gateway_only() -> World {
     let world = World::steady();
     let text = in_force(&world);
     let rest = &text[text.find("front_door").unwrap()..text.find("[timing]").unwrap()];
-    run_ok(&world, &["config", "apply", &written(&world, &text, &[(rest, "")])]);
+    run_ok(&world, &["config", "apply", &written(&world, &text, &[(rest, "")]), "--yes"]);
     world
 }
 

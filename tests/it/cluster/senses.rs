@@ -189,7 +189,12 @@ fn exercise_checks(with_prometheus: bool) {
     });
 
     says(&world, 0, "certificate", "up, ", "TLS ");
-    says(&world, 0, "expiry", "down: wrong answer: the certificate is valid for ", "requires 3650");
+    // A certificate that ends soon is an alarm, and no failure.
+    says(&world, 0, "expiry", "up, ", "TLS ");
+    until(LIMIT, || match world.api().get("/v1/alarms")?.to_string() {
+        alarms if alarms.contains("\"certificate\"") => Ok(()),
+        alarms => Err(alarms),
+    });
     says(&world, 0, "name", "up, ", "first byte");
     says(&world, 0, "missing", "down: wrong answer: NXDOMAIN for none.world.test A", "");
     says(&world, 0, "call", "up, ", "");

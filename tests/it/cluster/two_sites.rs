@@ -37,7 +37,7 @@ fn two_sites_disable_automatic_failover_but_allow_switch_and_approval() {
     world.wait_until_healthy(WEST);
 
     let ask = written(&world, &in_force(&world), &[("mode = \"auto\"", "mode = \"ask\"")]);
-    run_ok(&world, &["config", "apply", &ask]);
+    run_ok(&world, &["config", "apply", &ask, "--yes"]);
     world.kill_plane(WEST);
     until(LIMIT, || match world.biplane(&["pending"]) {
         (Some(0), output) if output.contains("shop") => Ok(()),

@@ -103,7 +103,7 @@ fn reconfigure(world: &World, from: &str, to: &str) {
     assert!(old.contains(from), "{old}");
     server::write(&file, &old.replace(from, to));
     crate::process::until(server::LIMIT, || {
-        match world.biplane(&["config", "apply", file.to_str().unwrap()]) {
+        match world.biplane(&["config", "apply", file.to_str().unwrap(), "--yes"]) {
             (Some(0), _) => Ok(()),
             (_, output) => Err(output),
         }

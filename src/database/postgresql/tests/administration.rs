@@ -299,14 +299,14 @@ async fn rebuild_keeps_the_old_data_meanwhile_and_the_password_out_of_the_new() 
     west.follow().await;
     let data = west.server().data_dir().to_owned();
     let old = data.with_added_extension("before-rebuild");
-    std::fs::write(data.join("mark"), "").unwrap();
+    std::fs::write(data.join("global/mark"), "").unwrap();
     west.engine.give_up_data(&west.topology, None).await.unwrap();
     let primary = west.server().primary_at(&west.topology.other).await.unwrap();
     let mut rejoin = west.server().records.load().unwrap().unwrap();
     west.server().copy(&primary, &mut rejoin).await.unwrap();
-    assert!(old.join("mark").exists());
+    assert!(old.join("global/mark").exists());
     west.follow().await;
     west.catch_up_with(east).await;
-    assert!(!old.exists() && !data.join("mark").exists());
+    assert!(!old.exists() && !data.join("global/mark").exists());
     assert!(!data.join("biplane.passfile").exists());
 }

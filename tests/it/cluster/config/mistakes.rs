@@ -43,7 +43,7 @@ fn undo_of_a_removal_resumes_an_exclusive_group_on_its_last_plane() {
     for ended in ["group shop: on west", "a release", "agents stop", "route shop", "zone world"] {
         assert!(unwrapped(&output).contains(ended), "{ended}: {output}");
     }
-    run_ok(&world, &["config", "apply", &file]);
+    run_ok(&world, &["config", "apply", &file, "--yes"]);
     let undo = ["config", "apply", "--kept", "1"];
     wait_for_words(&world, &undo, "configuration 3 is active");
     until(LIMIT, || {

@@ -111,7 +111,9 @@ fn all_ipv6_addresses_are_withdrawn_if_they_refuse_but_not_if_controllers_lack_a
     gateway_at(&mut f, 1);
     for (reaction, withdrawn) in [(None, 0), (Some(Reaction::Refuses), 2)] {
         all_find(&mut f, &WAYS_IN, &ipv6.map(|host| (host, reaction)));
-        assert_eq!(answer(&mut f), ["east", "west"]);
+        let mut planes = answer(&mut f);
+        planes.sort();
+        assert_eq!(planes, ["east", "west"]);
         assert_eq!(f.cx.ledger.withdrawn(&shop()).len(), withdrawn, "{reaction:?}");
     }
 }
