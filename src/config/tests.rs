@@ -122,7 +122,7 @@ fn each_mistake_gets_a_specific_message() {
             "out_when = { at_least = 2 }",
             "the number of critical services is 1",
         ),
-        ("budget = { switches = 3,", "budget = { switches = 0,", "0 is out of range"),
+        ("# budget = { switches = 3,", "budget = { switches = 0,", "0 is out of range"),
         ("[groups.shop]", "[groups.last]", "means the last switchover"),
         ("names.\"www.gslb.example.com\"]", "names.\"www.other.example\"]", "not inside the zone"),
         ("names.\"www.gslb.example.com\"]", "names.\"ns1.gslb.example.com\"]", "is a name server"),

@@ -356,10 +356,10 @@ fn lease(rng: &mut Rng) -> Duration {
 
 fn shape(rng: &mut Rng, observers: bool) -> Shape {
     let ms = Duration::from_millis;
-    let budget = Budget {
-        switches: u32::try_from(rng.between(1, 3)).unwrap_or(1),
-        window: Duration::from_secs(rng.between(5, 60)),
-    };
+    let budget = Budget::written(
+        u32::try_from(rng.between(1, 3)).unwrap_or(1),
+        Duration::from_secs(rng.between(5, 60)),
+    );
     let flaps = FlapLimit {
         downs: u32::try_from(rng.between(2, 4)).unwrap_or(2),
         window: Duration::from_secs(rng.between(5, 30)),

@@ -163,7 +163,7 @@ mod tests {
             ("mode=ask", &["groups.shop.mode=\"ask\""]),
             (" groups.*.dwell = \"5s\"", &["groups.shop.dwell=\"5s\""]),
             ("cooldown=5s", &["groups.shop.dwell=\"5s\""]),
-            ("budget.switches=9", &["groups.shop.budget.switches=9"]),
+            ("budget.switches=9", &[r#"groups.shop.budget={"switches":9,"window":"1h"}"#]),
             ("zones.\"gslb.example.com\".ttl=1", &["zones.\"gslb.example.com\".ttl=1"]),
             (
                 "fall=1",

@@ -299,16 +299,12 @@ fn read_policy(section: &Section<'_>) -> Policy {
     let modes = [("ask", Mode::Ask), ("auto", Mode::Auto), ("observe", Mode::Observe)];
     let mode = section.choice("mode", &modes);
     let dwell = section.time(section.key(COOLDOWN), &limits::DWELL);
-    let default = Budget {
-        switches: 3,
-        window: limits::BUDGET_WINDOW.default.unwrap_or(limits::BUDGET_WINDOW.min),
-    };
-    let budget = section.section("budget").map_or(default, |budget| {
+    let budget = section.section("budget").map_or(Budget::DEFAULT, |budget| {
         let switches = budget.number("switches", &limits::BUDGET_SWITCHES);
         let window = budget.time("window", &limits::BUDGET_WINDOW);
         budget.finish();
-        let switches = switches.and_then(|n| u32::try_from(n).ok()).unwrap_or(default.switches);
-        Budget { switches, window }
+        let switches = switches.and_then(|n| u32::try_from(n).ok());
+        Budget::written(switches.unwrap_or(Budget::DEFAULT.switches), window)
     });
     let default = FlapLimit {
         downs: 3,

@@ -95,11 +95,14 @@ impl Ledger {
             now: self.time,
             changed_at: state.changed_at,
             left_at_once: self.has(Ruleset::V8),
+            limits_yield: self.has(Ruleset::V15),
             automatic: &state.automatic,
             frozen: state.frozen.as_ref(),
             target_drained: self.drained().get(&target.name),
             target_unstable: self.unstable(group, &target.name),
-            target_lacks_data: match takes_over {
+            target_lacks_data: match takes_over
+                && self.tenure(group).is_some_and(|it| it.active().is_none())
+            {
                 true => self.against_fenced_failover(group, &target.name),
                 false => self.against_fence(group, &target.name, None),
             },

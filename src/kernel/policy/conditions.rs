@@ -10,6 +10,9 @@ use super::hold::{Hold, MoveKind};
 use super::settings::{Budget, Mode, OutWhen, Policy};
 use super::sum::PlaneSum;
 
+/// The time between the last failover that the default budget allows and the next. It doubles with each further one.
+const PAST_BUDGET_WAIT: Duration = Duration::from_mins(1);
+
 /// The inputs to the decision for one group.
 #[derive(Clone, Debug)]
 pub struct Facts<'a> {
@@ -29,6 +32,9 @@ pub struct Facts<'a> {
     /// Whether the group may leave a plane during the cooldown if all its critical services are
     /// down there. True from ruleset 8 on.
     pub left_at_once: bool,
+    /// Whether the flap limit and the default budget give way if the active plane serves nobody. True from
+    /// ruleset 15 on.
+    pub limits_yield: bool,
     /// Decision times of the group's automatic switchovers, oldest first.
     pub automatic: &'a [LedgerTime],
     /// The reason for the group's freeze, if it is frozen.
@@ -199,7 +205,7 @@ fn target_holds(facts: &Facts<'_>) -> Vec<Hold> {
     if let Some(why) = facts.target_drained {
         holds.push(Hold::TargetDrained(why.clone()));
     }
-    if facts.target_unstable {
+    if facts.target_unstable && !facts.waives_limits() {
         holds.push(Hold::TargetUnstable);
     }
     holds.extend(facts.awaits_local_failover.then_some(Hold::LocalFailover));
@@ -220,15 +226,23 @@ fn cooldown(facts: &Facts<'_>) -> Option<Hold> {
 }
 
 impl Facts<'_> {
+    /// Returns whether staying is certain to be the worst choice, so that no default may enforce it.
+    pub const fn waives_limits(&self) -> bool {
+        self.limits_yield && self.source.serves_nobody()
+    }
+
     /// Returns the milliseconds of ledger time until the budget allows another switchover. Returns
     /// zero if it already does, or if there is no budget.
     pub fn budget_left_ms(&self) -> u64 {
         let Some(budget) = self.policy.budget else { return 0 };
-        if self.used(budget) < budget.switches {
-            return 0;
-        }
+        let Some(excess) = self.used(budget).checked_sub(budget.switches) else { return 0 };
         let left = |at: &LedgerTime| left_until(self.now, *at, budget.window);
-        self.automatic.iter().map(left).find(|left| *left > 0).unwrap_or(0)
+        let until_free = self.automatic.iter().map(left).find(|left| *left > 0).unwrap_or(0);
+        if budget != Budget::DEFAULT || !self.waives_limits() {
+            return until_free;
+        }
+        let wait = PAST_BUDGET_WAIT.saturating_mul(2_u32.saturating_pow(excess)).min(budget.window);
+        until_free.min(self.automatic.last().map_or(0, |at| left_until(self.now, *at, wait)))
     }
 
     /// Returns the number of automatic switchovers within the budget's window.
@@ -240,8 +254,8 @@ impl Facts<'_> {
 
 fn budget(facts: &Facts<'_>) -> Option<Hold> {
     let budget = facts.policy.budget?;
-    let used = facts.used(budget);
-    (used >= budget.switches).then(|| Hold::Budget { used, left_ms: facts.budget_left_ms() })
+    let left_ms = facts.budget_left_ms();
+    (left_ms > 0).then(|| Hold::Budget { used: facts.used(budget), left_ms })
 }
 
 pub(super) fn left_until(now: LedgerTime, from: LedgerTime, span: Duration) -> u64 {

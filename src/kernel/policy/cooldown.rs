@@ -10,9 +10,6 @@
 //! - **This exception applies once per cooldown.** A fault that follows the traffic, such as too
 //!   little capacity, takes down each plane in turn. Without the limit it would use up the budget
 //!   within a minute and block the group for the rest of the budget's window.
-//!
-//! The budget and the flap limit (a plane that fails too often is no target) apply in all of these
-//! cases.
 
 use super::conditions::{Facts, left_until};
 

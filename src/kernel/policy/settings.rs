@@ -60,10 +60,25 @@ pub struct Budget {
     pub switches: u32,
     /// Measured in ledger time.
     pub window: Duration,
+    /// Whether the operator has written the default's own values. Since ruleset 15.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub repeats_default: bool,
+}
+
+impl Budget {
+    /// The budget of a group whose operator has written none. It only delays the failover from a dead plane.
+    pub const DEFAULT: Self =
+        Self { switches: 3, window: Duration::from_hours(1), repeats_default: false };
+
+    /// Returns an operator's budget, which refuses every automatic switchover past it.
+    pub fn written(switches: u32, window: Duration) -> Self {
+        let budget = Self { switches, window, repeats_default: false };
+        Self { repeats_default: budget == Self::DEFAULT, ..budget }
+    }
 }
 
 /// A plane whose verdict went down `downs` times within `window` is unstable, and is not a target
-/// until it is stable again.
+/// until it is stable again, unless the other plane serves nobody.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct FlapLimit {
     pub downs: u32,

@@ -42,6 +42,9 @@ pub struct Guards {
     /// plane.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub dwell_waived: bool,
+    /// Whether a flapping target was accepted, because the active plane served nobody. Since ruleset 15.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub flap_waived: bool,
     /// Number of automatic switchovers that the budget allows per window, or `None` without a
     /// budget.
     #[serde(default, skip_serializing_if = "Option::is_none")]

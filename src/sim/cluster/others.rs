@@ -69,7 +69,7 @@ pub fn another(first: &Cluster, which: u64) -> Cluster {
         5 => {
             for policy in other.groups.values_mut().map(|group| &mut group.policy) {
                 policy.dwell = policy.dwell * 2 + Duration::from_secs(1);
-                policy.budget = Some(Budget { switches: 1, window: Duration::from_secs(20) });
+                policy.budget = Some(Budget::written(1, Duration::from_secs(20)));
             }
         }
         SHORTER_LEASES => {

@@ -37,7 +37,7 @@ pub(super) struct Bounded {
 
 /// Returns whether a majority of the observers voted each critical service down on the source
 /// plane.
-fn was_dead(cluster: &Cluster, s: &Switchover) -> bool {
+pub(super) fn was_dead(cluster: &Cluster, s: &Switchover) -> bool {
     let (Some(group), Some(plane)) = (cluster.groups.get(&s.group), cluster.plane_index(&s.from))
     else {
         return false;

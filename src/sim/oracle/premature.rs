@@ -89,7 +89,10 @@ impl Premature {
         // A failback prefers a flapping plane to one that fails.
         let is_optional = is_failback
             && change.always(|it| !it.sum(group, 1 - target, Evidence::Reports).fails());
-        if (is_optional || new.kind.by_ballots())
+        // So does a failover from a plane that serves nobody.
+        let is_desperate =
+            super::bounded::was_dead(now.config()?, new) || now.dead_way_in(group).is_some();
+        if (is_optional || (new.kind.by_ballots() && !is_desperate))
             && self.failures.surely_flaps(now, group, target, now.time())
         {
             return Some("its target has reached the flap limit");

@@ -67,7 +67,7 @@ pub(super) fn cluster(shape: &mut Shape, words: &[&str]) -> Result<(), String> {
             shape.fall_rise = (nonzero_count(fall)?, nonzero_count(rise)?)
         }
         ["budget", switches, "in", window] => {
-            let budget = Budget { switches: number(switches)?, window: duration(window)? };
+            let budget = Budget::written(number(switches)?, duration(window)?);
             shape.budget = Some(budget);
         }
         ["flap_limit", downs, "in", window] => {
@@ -354,7 +354,7 @@ fn write_shape(shape: &Shape, usual: &Shape) -> Vec<String> {
         let (fall, rise) = shape.fall_rise;
         lines.push(format!("cluster fall {fall} rise {rise}"));
     }
-    if let Some(Budget { switches, window }) = shape.budget {
+    if let Some(Budget { switches, window, .. }) = shape.budget {
         lines.push(format!("cluster budget {switches} in {}", span(window)));
     }
     if let Some(FlapLimit { downs, window }) = shape.flap_limit {

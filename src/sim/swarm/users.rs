@@ -72,7 +72,7 @@ impl Plan {
 }
 
 fn shape(rng: &mut Rng) -> Shape {
-    let budget = Budget { switches: 1, window: Duration::from_secs(rng.between(20, 60)) };
+    let budget = Budget::written(1, Duration::from_secs(rng.between(20, 60)));
     Shape {
         mode: if rng.chance(900) { Mode::Auto } else { Mode::Ask },
         dwell: Duration::from_secs(*rng.pick(&[0, 2, 5, 10, 30])),

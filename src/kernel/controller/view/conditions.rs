@@ -30,7 +30,7 @@ pub(crate) fn condition_statuses(conditions: &Guards) -> Vec<GuardStatus> {
         },
         condition_for(ConditionName::Target.as_str(), *target_good, target),
         held_by("drain", excluded, "not excluded"),
-        held_by("flap", conditions.unstable.then_some(Hold::TargetUnstable), "not flapping"),
+        held_by("flap", flap_hold(conditions), flap_words(conditions)),
         own(
             ConditionName::Freeze.as_str(),
             conditions.frozen.clone().map(Hold::Frozen),
@@ -75,10 +75,21 @@ fn cooldown_words(conditions: &Guards) -> String {
     }
 }
 
+fn flap_hold(conditions: &Guards) -> Option<Hold> {
+    (conditions.unstable && !conditions.flap_waived).then_some(Hold::TargetUnstable)
+}
+
+const fn flap_words(conditions: &Guards) -> &'static str {
+    if conditions.flap_waived {
+        "it flaps, but the active plane serves no user"
+    } else {
+        "not flapping"
+    }
+}
+
 fn budget_hold(conditions: &Guards) -> Option<Hold> {
-    let used = conditions.budget_used;
-    let used_up = conditions.budget.is_some_and(|switches| used >= switches);
-    used_up.then_some(Hold::Budget { used, left_ms: conditions.budget_left_ms })
+    let left_ms = conditions.budget_left_ms;
+    (left_ms > 0).then_some(Hold::Budget { used: conditions.budget_used, left_ms })
 }
 
 fn budget_words(conditions: &Guards) -> String {

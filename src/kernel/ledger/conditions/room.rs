@@ -106,7 +106,22 @@ fn needs_room(ledger: &Ledger, group: &GroupName, target: usize, evidence: Evide
         votes.no_data + votes.partial > 0
     };
     let by_votes = |id| is_out(Evidence::Ballots(id)) || (may_wait && is_undecided(id));
-    may_move && (is_out(Evidence::Reports) || state.question.is_some_and(by_votes)) && is_free()
+    may_move
+        && (is_out(Evidence::Reports) || state.question.is_some_and(by_votes))
+        && is_free()
+        && !is_limited(
+            ledger,
+            group,
+            source,
+            state.question.map_or(Evidence::Reports, Evidence::Ballots),
+        )
+}
+
+/// Returns whether a limit holds the group because its plane partly works. A forecast assumes a dead one.
+fn is_limited(ledger: &Ledger, group: &GroupName, source: usize, evidence: Evidence) -> bool {
+    let facts =
+        ledger.own_facts(group, source, evidence).filter(|it| it.limits_yield && it.source.up > 0);
+    facts.is_some_and(|it| it.target_unstable || it.budget_left_ms() > 0)
 }
 
 /// Returns whether less than half of a confirmation round's window has passed.

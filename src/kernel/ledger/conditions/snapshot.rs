@@ -36,6 +36,7 @@ impl Ledger {
             dwell_ms: whole_ms(policy.dwell),
             dwell_left_ms: facts.dwell_left_ms(),
             dwell_waived: facts.dwell_waived(),
+            flap_waived: facts.target_unstable && facts.waives_limits(),
             budget: policy.budget.map(|budget| budget.switches),
             budget_window_ms: policy.budget.map_or(0, |budget| whole_ms(budget.window)),
             budget_used: policy.budget.map_or(0, |budget| facts.used(budget)),

@@ -25,7 +25,7 @@ use crate::health::{Check, Require, Service};
 use crate::lease::{Exclusive, Terms};
 use crate::ledger::Audience;
 use crate::ledger::alarm::format::Format;
-use crate::policy::{Demand, OutWhen, Policy, Rule, WhenBothDown};
+use crate::policy::{Budget, Demand, OutWhen, Policy, Rule, WhenBothDown};
 use crate::schedule::{ScheduleSpec, Window};
 use crate::switchover::{HookProgram, Hooks, Replication, Wake};
 
@@ -495,6 +495,8 @@ fn policy(policy: &Policy) -> Value {
         "degraded_is_out": degraded_is_out,
         "ask_expires": span(*ask_expires),
     });
+    // A budget that is written out would refuse where the default only waits.
+    let budget = budget.filter(|it| *it != Budget::DEFAULT);
     let budget = budget.map(|b| json!({ "switches": b.switches, "window": span(b.window) }));
     let flap = flap_limit.map(|f| json!({ "downs": f.downs, "window": span(f.window) }));
     put(&mut words, "budget", budget);

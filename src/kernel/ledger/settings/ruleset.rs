@@ -246,6 +246,7 @@ fields! {
     Budget {
         switches: ORIGINAL,
         window: ORIGINAL,
+        repeats_default: since(Ruleset::V15, *repeats_default),
     }
     FlapLimit {
         downs: ORIGINAL,

@@ -19,7 +19,7 @@ fn policy(mode: Mode) -> Policy {
     Policy {
         mode,
         dwell: Duration::from_secs(60),
-        budget: Some(Budget { switches: 2, window: Duration::from_secs(3600) }),
+        budget: Some(Budget::written(2, Duration::from_secs(3600))),
         flap_limit: None,
         when_both_down: WhenBothDown::Keep,
         degraded_is_out: false,
@@ -41,6 +41,7 @@ fn outage(policy: &Policy) -> Facts<'_> {
         now: LedgerTime(10_000_000),
         changed_at: None,
         left_at_once: true,
+        limits_yield: true,
         automatic: &[],
         frozen: None,
         target_asleep: None,
@@ -107,7 +108,6 @@ fn each_condition_alone_blocks_failover() {
         &Facts { target_drained: Some(&"works".into()), ..base() },
         &Hold::TargetDrained("works".into()),
     );
-    assert_held(&Facts { target_unstable: true, ..base() }, &Hold::TargetUnstable);
     assert_held(
         &Facts { frozen: Some(&"release".into()), ..base() },
         &Hold::Frozen("release".into()),
@@ -158,6 +158,33 @@ fn total_failure_waives_cooldown_only_once() {
         &Facts { left_at_once: false, ..dead(&moved[1..]) },
         &Hold::Dwell { left_ms: 51_000 },
     );
+}
+
+#[test]
+fn default_budget_only_delays_the_failover_from_a_dead_plane() {
+    let (now, hour) = (10_000_000, Duration::from_hours(1));
+    let default = Policy { budget: Some(Budget::DEFAULT), ..policy(Mode::Auto) };
+    let written = Policy { budget: Some(Budget::written(3, hour)), ..policy(Mode::Auto) };
+    let recent = [600_000, 300_000, 200_000, 10_000].map(|ago| LedgerTime(now - ago));
+    let after = |automatic, policy| Facts { automatic, ..outage(policy) };
+    assert_eq!(decide(&after(&recent[..3], &default)), Decision::Switch);
+    assert_held(&after(&recent[1..], &default), &Hold::Budget { used: 3, left_ms: 50_000 });
+    assert_held(&after(&recent, &default), &Hold::Budget { used: 4, left_ms: 110_000 });
+
+    let refusal = Hold::Budget { used: 3, left_ms: 3_000_000 };
+    assert_held(&after(&recent[..3], &written), &refusal);
+    let mut partly_down = after(&recent[..3], &default);
+    partly_down.source.add(&ServiceName::new("search").unwrap(), Verdict::Up);
+    assert_held(&partly_down, &refusal);
+}
+
+#[test]
+fn flap_limit_holds_only_while_the_active_plane_partly_works() {
+    let policy = policy(Mode::Auto);
+    let mut facts = Facts { target_unstable: true, ..outage(&policy) };
+    assert_eq!(decide(&facts), Decision::Switch);
+    facts.source.add(&ServiceName::new("search").unwrap(), Verdict::Up);
+    assert_held(&facts, &Hold::TargetUnstable);
 }
 
 #[test]

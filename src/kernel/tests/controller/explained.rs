@@ -88,7 +88,7 @@ fn record_shows_past_conditions_and_explanation_current_ones() {
     let mut trio = trio_with(|cluster| {
         policy(cluster).dwell = Duration::from_secs(600);
         let window = Duration::from_secs(3600);
-        policy(cluster).budget = Some(Budget { switches: 3, window });
+        policy(cluster).budget = Some(Budget::written(3, window));
     });
     outage(&mut trio);
     trio.run_until("on west", |t| t.all_on("west"));
@@ -237,6 +237,14 @@ fn explains_hold_for_flapping_target() {
     let mut trio = trio_with(|cluster| {
         let window = Duration::from_secs(600);
         policy(cluster).flap_limit = Some(FlapLimit { downs: 2, window });
+        // The limit holds only while east partly works, so a second service must outlive its host.
+        let mut cart = cluster.services.values().next().unwrap().clone();
+        for check in cart.checks.values_mut() {
+            check.targets.insert(plane("east"), check.targets[&plane("west")].clone());
+        }
+        let name = ServiceName::new("cart").unwrap();
+        cluster.services.insert(name.clone(), cart);
+        cluster.groups.get_mut(&group("shop")).unwrap().services.push(name);
     });
     for up in [false, true, false, true] {
         trio.set_plane("west", up);
@@ -284,7 +292,7 @@ fn explains_hold_for_exhausted_budget() {
     let mut trio = trio_with(|cluster| {
         policy(cluster).dwell = Duration::ZERO;
         let window = Duration::from_secs(3600);
-        policy(cluster).budget = Some(Budget { switches: 1, window });
+        policy(cluster).budget = Some(Budget::written(1, window));
     });
     outage(&mut trio);
     trio.run_until("on west", |t| t.all_on("west"));

@@ -180,7 +180,7 @@ fn times_of_automatic_switchovers_are_kept_up_to_the_limit() {
     let mut cluster = cluster();
     let policy = &mut cluster.groups.get_mut(&group("shop")).expect("a group").policy;
     policy.dwell = Duration::ZERO;
-    policy.budget = Some(Budget { switches: u32::MAX, window: secs(3600) });
+    policy.budget = Some(Budget::written(u32::MAX, secs(3600)));
     let mut book = TestLedger::with(cluster);
     let mut first = LedgerTime(0);
     for made in 1..=limits::AUTOMATIC_TIMES_KEPT + 1 {
@@ -208,7 +208,7 @@ fn enlarged_budget_counts_earlier_switchovers() {
         let policy = &mut cluster.groups.get_mut(&group("shop")).expect("a group").policy;
         policy.dwell = Duration::ZERO;
         let window = if switches == 1 { secs(1) } else { secs(3600) };
-        policy.budget = Some(Budget { switches, window });
+        policy.budget = Some(Budget::written(switches, window));
     };
     with(&mut cluster, 1);
     let mut book = TestLedger::with(cluster.clone());

@@ -14,7 +14,7 @@ fn book(ruleset: u32) -> TestLedger {
     let shop = cluster.groups.get_mut(&group("shop")).expect("a group");
     shop.services.push(service("cart"));
     shop.policy.dwell = secs(60);
-    shop.policy.budget = Some(Budget { switches: 10, window: secs(3600) });
+    shop.policy.budget = Some(Budget::written(10, secs(3600)));
     let mut book = TestLedger::with(cluster);
     book.log(vec![Command::Raise { ruleset }]);
     book.all_report("web=uu cart=uu imap=uu");

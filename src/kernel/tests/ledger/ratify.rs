@@ -156,7 +156,7 @@ fn large_budget_is_enforced_exactly() {
     let mut cluster = cluster();
     let policy = &mut cluster.groups.get_mut(&group("shop")).expect("a group").policy;
     policy.dwell = Duration::ZERO;
-    policy.budget = Some(Budget { switches, window: secs(3600) });
+    policy.budget = Some(Budget::written(switches, secs(3600)));
     let mut book = TestLedger::with(cluster);
     for turn in 0..=switches {
         let (to, output) = if turn % 2 == 0 { ("west", "web=du") } else { ("east", "web=ud") };

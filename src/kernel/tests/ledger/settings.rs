@@ -12,7 +12,7 @@ pub(super) fn settings(services: &[&str]) -> Group {
         policy: Policy {
             mode: Mode::Auto,
             dwell: secs(10),
-            budget: Some(Budget { switches: 2, window: secs(3600) }),
+            budget: Some(Budget::written(2, secs(3600))),
             flap_limit: Some(FlapLimit { downs: 2, window: secs(60) }),
             when_both_down: WhenBothDown::Keep,
             degraded_is_out: false,

@@ -11,7 +11,7 @@ fn with_split(west: u8) -> Cluster {
     let shop = cluster.groups.get_mut("shop").expect("it is there");
     shop.split = [(plane("east"), 100 - west), (plane("west"), west)].into();
     shop.policy.flap_limit = None;
-    shop.policy.budget = Some(Budget { switches: 3, window: secs(3600) });
+    shop.policy.budget = Some(Budget::DEFAULT);
     cluster
 }
 
@@ -150,8 +150,7 @@ fn wait_doubles_after_a_rollback_and_after_a_return_that_did_not_last() {
 fn split_does_not_return_while_the_budget_would_allow_no_failover() {
     let mut book = split();
     let mut frugal = with_split(30);
-    frugal.groups.get_mut("shop").unwrap().policy.budget =
-        Some(Budget { switches: 1, window: secs(600) });
+    frugal.groups.get_mut("shop").unwrap().policy.budget = Some(Budget::written(1, secs(600)));
     book.configure(frugal);
     fail_over(&mut book, "web=ud", "east");
     book.all_report("web=uu");

@@ -12,7 +12,7 @@ catalogue! {
     approval_pending(question, which, advice) = "{question}: `biplane approve {which}` or `deny`[; at the time of the request, {advice:clauses}]";
     budget_exhausted(group) =
         "{group}: the budget of automatic switchovers is used up; `biplane ack` opens a new one"
-        => "{group}: the budget of automatic switchovers is used up, so it cannot fail over by itself; acknowledging this alarm \
+        => "{group}: the budget of automatic switchovers is used up, so its next failover must wait; acknowledging this alarm \
             starts a new one";
     check_cannot_run(check, service, plane, names, why) =
         "check `{check}` of {service} on {plane} cannot run on {names}, so no result from there counts: {why}";
@@ -38,7 +38,8 @@ catalogue! {
         "observer {name} cannot run {limit} or more of its checks, and its results for them do not count: {why}";
     plane_flapping(plane, group) =
         "{plane} has flapped too often to be a failover target of {group}; `biplane ack` accepts it as a target again"
-        => "{plane} has flapped too often to be a failover target of {group}; acknowledging this alarm accepts it again";
+        => "{plane} has flapped too often, so {group} fails over to it only from a plane that serves nobody; acknowledging this alarm \
+            accepts it again";
     probes_hang() = "its probes do not end" => "its probes hang";
     receiver_failing(name, why) = "`{name}` cannot receive alarms: {why}";
     receiver_heartbeats_failing(name, why) = "`{name}` does not accept heartbeats: {why}";

@@ -158,16 +158,19 @@ impl Subject<'_> {
         let fails_users = self.troubles.any(|it| {
             it.plane() == Some(target) && matches!(it, Trouble::Users(_) | Trouble::GatewayPath(..))
         });
+        // Controllers that catch up apply several changes of health before they publish one.
+        let may_flap = self.failures.may_flap(ledger, name, target, self.now)
+            || (self.troubles.any_since(0, Trouble::hinders_decisions)
+                && self.has_alarm(&[AlarmKind::Unstable]));
         self.is_excluded(target)
             || yields
             || (!self.settings.shared.is_empty() && is_sick(0) && is_sick(1))
-            || self.failures.may_flap(ledger, name, target, self.now)
-            // Controllers that catch up apply several changes of health before they publish one.
-            || (self.troubles.any_since(0, Trouble::hinders_decisions) && self.has_alarm(&[AlarmKind::Unstable]))
+            || (may_flap && !self.review.planes.bad(name, 1 - target).all(|(_, is_bad)| is_bad))
             || (fails_users && self.settings.policy.max_errors.is_some())
             || self.troubles.any(|it| matches!(it, Trouble::Hook(Hook::Replication | Hook::Wake)))
             || self.settings.follows.is_some()
-            || self.may_lack_data() || self.cannot_start_on(target)
+            || self.may_lack_data()
+            || self.cannot_start_on(target)
     }
 
     /// Returns whether an exclusive group may have to wait for an agent, for data or for a person.

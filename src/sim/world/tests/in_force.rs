@@ -35,7 +35,7 @@ fn detects_cooldown_and_budget_violations() {
     let strict = Shape { dwell: Duration::from_secs(60), ..Shape::default() };
     under(&mut world, cluster(&strict));
     assert_violation(show(plain("bounded").as_mut(), &world, &view), "dwell");
-    let budget = Budget { switches: 1, window: Duration::from_secs(60) };
+    let budget = Budget::written(1, Duration::from_secs(60));
     let strict = Shape { dwell: Duration::ZERO, budget: Some(budget), ..Shape::default() };
     under(&mut world, cluster(&strict));
     assert_violation(show(plain("bounded").as_mut(), &world, &view), "budget");
