@@ -234,6 +234,8 @@ pub struct LocalFacts {
     pub awaits_opening: bool,
     /// Whether the server's disk refuses writes, or has not finished one for seconds.
     pub is_disk_stuck: bool,
+    /// The position that the standby has confirmed to this primary, in the history of the last reading.
+    pub confirmed: Option<u64>,
 }
 
 /// The promotions before the present lease, so that the next history can be numbered above theirs.

@@ -2,7 +2,9 @@
 //! remember which writes were acknowledged. The servers behave as `biplane_database::Engine`
 //! requires of a real one.
 
-use biplane_model::{DatabaseRole, DatabaseState, Epoch, Fork, labelled};
+use std::time::Duration;
+
+use biplane_model::{DatabaseRole, DatabaseState, Epoch, Fork, MaxLoss, labelled};
 
 use super::queue::Micros;
 
@@ -266,6 +268,16 @@ impl Database {
         let lost = self.acknowledged.extract_if(.., |(write, _)| !server.has(*write));
         let times: Vec<Micros> = lost.map(|(_, at)| at).collect();
         Some(times.last()? - times.first()?)
+    }
+
+    /// Returns whether the server on `plane` lacks more acknowledged writes than a failover may lose.
+    pub(crate) fn loses_more_than(&self, plane: usize, max_loss: MaxLoss) -> bool {
+        let lacking =
+            self.acknowledged.iter().filter(|(write, _)| !self.servers[plane].has(*write));
+        let mut times = lacking.map(|(_, at)| *at);
+        let Some(first) = times.next() else { return false };
+        let span = Duration::from_micros(times.next_back().unwrap_or(first) - first);
+        max_loss == MaxLoss::None || span > max_loss.span()
     }
 
     /// Makes a server a standby of the other one. `reaches` is whether that one answers, and

@@ -17,11 +17,12 @@ labelled! {
         NoHealthyPlane = "no healthy plane",
         /// The mode, a freeze, an exclusion, the budget, the flap limit or a safety rule forbids the move.
         Policy = "your policy",
+        /// The healthy plane lacks more acknowledged writes than `max_loss` allows.
         StandbyBehind = "standby behind",
-        /// A primary fails before its standby has followed it.
+        /// The failed plane's agent answers, and cannot stop the service.
+        StopUnconfirmed = "stop unconfirmed",
+        /// With `max_loss = "none"`, a primary fails before its standby has followed it.
         NewPrimary = "new primary",
-        /// A plane has the lease and passes its checks, but its service never finishes its start.
-        EndlessStart = "endless start",
     }
 }
 
@@ -47,7 +48,7 @@ pub(crate) struct Protection {
 }
 
 impl Protection {
-    /// `lease` is the plane that may run the primary, with its epoch.
+    /// `lease` is the last plane that could run the primary, with its epoch.
     pub(crate) fn review(
         &mut self,
         now: Micros,
@@ -79,17 +80,17 @@ impl Protection {
         }
     }
 
-    /// Returns why the standby may not take over, if it may not.
-    pub(crate) fn exception(&self) -> Option<Exception> {
-        if self.protected.is_none() || self.primary != self.protected || self.is_lease_lost {
-            return Some(Exception::NewPrimary);
-        }
-        self.is_behind.then_some(Exception::StandbyBehind)
+    /// Returns whether the last lease went to a server that no standby has followed.
+    pub(crate) fn is_new(&self) -> bool {
+        self.protected.is_none() || self.primary != self.protected || self.is_lease_lost
     }
 
-    /// Like `exception`, in a run whose faults overlap. Any further one may have cost the evidence.
+    /// Returns whether the standby may not take over, in a run whose faults overlap. Any further one may have
+    /// cost the evidence.
     pub(crate) fn is_doubtful(&self, troubles: &Troubles) -> bool {
-        self.exception().is_some() || troubles.ended_since(self.protected_at).any(hinders_guarantee)
+        self.is_new()
+            || self.is_behind
+            || troubles.ended_since(self.protected_at).any(hinders_guarantee)
     }
 }
 

@@ -76,7 +76,7 @@ pub(super) fn groups() -> Vec<Route> {
             .done()
             .problems(COMMAND),
         post("/v1/groups/{name}/maintenance", OPERATE, database::maintain)
-            .about("Tell the agents of the group's database to leave a server alone for a time, or end that. The database does not move meanwhile")
+            .about("Tell the agents of the group's database to leave a server alone for a time, or end that. It moves only if the primary is lost")
             .takes::<MaintenanceBody>()
             .done()
             .problems(COMMAND),

@@ -19,7 +19,7 @@ pub enum DatabaseCommand {
     Check(check::CheckArgs),
     /// Let a former primary discard the transactions that the new primary lacks, and become its standby
     Rejoin(rejoin::RejoinArgs),
-    /// Tell the agents to leave a server alone for a time. The database does not move meanwhile
+    /// Tell the agents to leave a server alone for a time. It moves only if the primary is lost
     Maintain(order::MaintainArgs),
     /// Restart the standby, and wait until it streams again
     Restart(order::RestartArgs),

@@ -53,11 +53,11 @@ mod wal;
 use std::collections::BTreeSet;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
-use std::sync::atomic::AtomicBool;
+use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 use std::time::Duration;
 
 use async_trait::async_trait;
-use biplane_model::{Concern, DatabaseState, Epoch};
+use biplane_model::{Concern, DatabaseState, Epoch, LocalFacts};
 use tokio::sync::Mutex;
 
 use self::record::Records;
@@ -114,6 +114,8 @@ struct Server {
     is_left_to_drain: AtomicBool,
     /// Whether the server did not answer the last reading of its state.
     hangs: AtomicBool,
+    /// The position that the standby had confirmed at the last reading, or 0.
+    confirmed: AtomicU64,
 }
 
 impl Server {
@@ -148,6 +150,7 @@ impl Postgresql {
             before_unfinished_stop: Mutex::default(),
             is_left_to_drain: AtomicBool::new(false),
             hangs: AtomicBool::new(false),
+            confirmed: AtomicU64::new(0),
         }))
     }
 }
@@ -156,6 +159,11 @@ impl Postgresql {
 impl Engine for Postgresql {
     async fn state(&self) -> DatabaseState {
         self.0.state().await
+    }
+
+    fn local_facts(&self) -> LocalFacts {
+        let confirmed = self.0.confirmed.load(Ordering::SeqCst);
+        LocalFacts { confirmed: (confirmed > 0).then_some(confirmed), ..LocalFacts::default() }
     }
 
     async fn fence(&self) -> Result<()> {

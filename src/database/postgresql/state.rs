@@ -35,6 +35,8 @@ const PROGRESS: &str = "
            greatest(pg_last_wal_receive_lsn(), pg_last_wal_replay_lsn()) AS received,
            pg_last_wal_replay_lsn() AS replayed,
            EXISTS (SELECT FROM pg_stat_wal_receiver WHERE status = 'streaming') AS streaming,
+           (SELECT min(flush_lsn) FROM pg_stat_replication
+             WHERE application_name = 'biplane_standby' AND state = 'streaming') AS confirmed,
            current_setting('synchronous_standby_names') AS waits_for,
            standby
       FROM pg_is_in_recovery() AS standby";
@@ -49,6 +51,8 @@ pub(super) struct Progress {
     pub(super) backlog: u64,
     pub(super) streaming: bool,
     waits_for_standby: bool,
+    /// The end of the WAL that a primary's standby has on its disk.
+    confirmed: Option<Lsn>,
 }
 
 /// The connection and the scan, which are kept between readings to make them cheap.
@@ -178,6 +182,7 @@ impl Server {
             None => self.connect_local().await?,
         };
         let progress = self.progress(&session).await?;
+        self.confirmed.store(progress.confirmed.map_or(0, |it| it.0), Ordering::SeqCst);
         let waits = progress.waits_for_standby && !progress.standby;
         let concerns = if progress.standby {
             Vec::from_iter(replay_concern(&session, &progress, &mut observer.replay).await)
@@ -220,6 +225,7 @@ impl Server {
             backlog: position.0.saturating_sub(row.get("replayed").unwrap_or(position).0),
             streaming: standby && row.is("streaming"),
             waits_for_standby: row.text("waits_for") == STANDBY_NAME,
+            confirmed: row.get("confirmed").ok(),
         })
     }
 

@@ -11,6 +11,7 @@ mod database;
 mod duty;
 mod exchange;
 mod failed_fence;
+mod first_bound;
 mod held;
 mod peer;
 mod processes;
@@ -25,13 +26,12 @@ use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::time::Duration;
 
 use biplane_model::mutants::{self, Mutant};
-use biplane_model::{Collect as _, DatabaseState, Epoch, GroupName, LocalFacts, Moment, PlaneName};
+use biplane_model::{Collect as _, DatabaseState, Epoch, GroupName, Moment, PlaneName};
 use exchange::RETRY_INTERVAL;
 use held::AgentGroup;
 use serde::{Deserialize, Serialize};
 use watch::WatchdogState;
 
-use super::database::StoreReports;
 use super::held_lease::{Phase, RunPermit};
 use super::limits::MARKS;
 use super::renewal::{Holder, Refusal, RenewalReply, Unwell};
@@ -347,17 +347,9 @@ impl Agent {
             }
             AgentInput::HandOver => self.leaves = true,
             AgentInput::Restart => (self.leaves, self.restarts) = (true, true),
-            AgentInput::StateRead { group, state } => {
-                self.on_input(AgentInput::ServerRead {
-                    group,
-                    state,
-                    local: LocalFacts::default(),
-                    stores: StoreReports::new(),
-                });
-            }
             AgentInput::ServerRead { group, state, local, stores } => {
                 if let Some(held) = self.groups.get_mut(&group) {
-                    held.on_state(state, local, stores);
+                    held.on_state(state, local, stores, self.now);
                 }
             }
             AgentInput::Reported { group, report } => {

@@ -76,6 +76,9 @@ pub struct ApplicationEntry {
     /// What was known when the lease last changed hands.
     #[serde(default, skip_serializing_if = "UnitFacts::is_empty")]
     pub last: UnitFacts,
+    /// The time after which an `activate` hook that still runs makes its plane unhealthy, in milliseconds.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub start_ms: Option<u64>,
 }
 
 #[derive(Clone, Debug, Default, PartialEq, Eq, Hash, Serialize, Deserialize)]

@@ -45,6 +45,7 @@ pub use agent::{
     Agent, AgentInput, AgentOutput, CheckRule, DatabaseSetup, HookKind, LeaseRecord, ProcessLimits,
 };
 pub use application::{ApplicationEntry, HealthPage, UnitFacts};
+pub(crate) use database::Guarantor;
 pub use database::{
     Database, DatabaseEntry, DatabaseOrder, DatabaseReport, FilesOrder, FilesQuestion, FilesReply,
     KeptBound, OrderKind, OrderWish, PeerReply, PeerRequest, Rejoin, ReplicationReport, Store,

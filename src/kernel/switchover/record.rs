@@ -364,6 +364,14 @@ impl Switchover {
         matches!(self.kind, Kind::Planned) || self.drill.is_some()
     }
 
+    /// Returns whether Biplane may take the lease back from the target. It does so only once, so that it cannot
+    /// interrupt a slow promotion again and again.
+    pub(crate) fn may_be_undone(&self) -> bool {
+        self.kind != Kind::Forced
+            && self.origin != Some(Origin::FailedTarget)
+            && self.steps.iter().all(|it| it.step != Step::Undoing)
+    }
+
     /// Returns whether Biplane returns the group by itself, after a failover or a trial. A record from
     /// before ruleset 14 shows that only by its author.
     pub fn is_failback(&self) -> bool {

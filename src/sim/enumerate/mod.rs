@@ -24,9 +24,12 @@ use crate::rng::{Rng, Stream};
 use crate::scenario::Scenario;
 use crate::world::Violation;
 
-/// The longest interruption, apart from the wait for a person. It allows for a move that must be given up,
-/// and the failover after it.
-const SERVED_WITHIN: Micros = 45 * SECOND;
+/// The longest failover by the simulated timers: 3 s for the checks and the votes, 4.2 s for the lease, and the rest for
+/// the promotion and the route.
+const FAILOVER: Micros = 9 * SECOND;
+
+/// The time after which a move under way is given up: `within` or `verify_timeout`.
+const MOVE_GIVEN_UP: Micros = 10 * SECOND;
 
 /// The time by which an operation may prolong the interruptions that a fault causes.
 const WORSE_BY: Micros = 30 * SECOND;
@@ -129,7 +132,13 @@ impl Case {
     }
 
     fn served_within(&self, strike: Option<Strike>) -> Micros {
-        SERVED_WITHIN + self.approval() + strike.map_or(0, |it| FAULTS[it.fault].slows_by)
+        // A move may have to be given up, and its own fence to end, before the failover.
+        let has_move = !(self.operation.optional.is_empty() && self.operation.history.is_empty());
+        let for_move = if has_move { MOVE_GIVEN_UP + FAILOVER } else { 0 };
+        FAILOVER
+            + for_move
+            + self.approval()
+            + strike.map_or(0, |it| FAULTS[it.fault].further_time())
     }
 
     fn lines(&self, optional: &str, strike: Option<Strike>) -> Vec<String> {
@@ -144,8 +153,8 @@ impl Case {
         lines.insert(0, format!("seed {}", self.seed));
         if let Some(Strike { fault, plane, at }) = strike {
             let agents = if self.setup == Setup::Exclusive { AGENTS } else { PLANES.len() };
-            for action in FAULTS[fault].actions.split(';') {
-                let line = format!("at {at}us {}", action.trim())
+            for (delay, action) in FAULTS[fault].stages() {
+                let line = format!("at {}us {}", at + delay, action.trim())
                     .replace("$plane", PLANES[plane])
                     .replace("$other", PLANES[1 - plane]);
                 let here = (0..agents).filter(|it| plane_of(*it) == plane);
@@ -157,7 +166,7 @@ impl Case {
     }
 
     fn play(&self, optional: &str, strike: Option<Strike>) -> Run {
-        let struck = strike.map_or(self.operation.begins, |it| it.at);
+        let struck = strike.map_or(self.operation.begins, |it| it.at + FAULTS[it.fault].then.after);
         let length = struck + self.served_within(strike) + 20 * SECOND;
         let text = format!(
             "{}\nrun {length}us\nmust keep every promise\n",

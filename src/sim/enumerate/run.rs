@@ -3,7 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use biplane_kernel::ledger::AskState;
-use biplane_model::{AskId, GroupName};
+use biplane_model::{AskId, GroupName, MaxLoss};
 
 use super::Case;
 use super::tables::{Decider, Limit, Setup};
@@ -139,7 +139,13 @@ fn exception(case: &Case, world: &World, name: &GroupName) -> Option<Exception> 
     let is_fault_of = |plane| {
         move |it: Trouble| {
             it.plane() == Some(plane)
-                && it != Trouble::Database(plane, DatabaseTrouble::ReplicationCut)
+                && !matches!(
+                    it,
+                    Trouble::Database(
+                        _,
+                        DatabaseTrouble::ReplicationCut | DatabaseTrouble::PeerCut
+                    )
+                )
         }
     };
     let Some(healthy) = (0..2).find(|plane| !troubles.any(is_fault_of(*plane))) else {
@@ -155,7 +161,9 @@ fn exception(case: &Case, world: &World, name: &GroupName) -> Option<Exception> 
     let is_forbidden = match case.operation.limit {
         Limit::None => false,
         Limit::Budget => case.decider == Decider::Quorum && has_moved(),
-        Limit::Flapped => healthy == 1 && *name == first,
+        Limit::Flapped => {
+            healthy == 1 && *name == first && world.planes().bad(name, 0).any(|(_, is_bad)| !is_bad)
+        }
     };
     let lacks_room = case.setup == Setup::Room
         && *name != first
@@ -167,18 +175,12 @@ fn exception(case: &Case, world: &World, name: &GroupName) -> Option<Exception> 
     {
         return Some(Exception::Policy);
     }
-    let other = 1 - healthy;
-    let has_lease = ledger
-        .tenure(name)
-        .and_then(|it| it.active())
-        .is_some_and(|(it, _)| it.as_str() == PLANES[other]);
-    let has_users = planes_with_users(world, name).any(|it| it == other);
-    let never_starts = (!has_users
-        && troubles.has(Trouble::Database(other, DatabaseTrouble::Hang)))
-        || troubles.has(Trouble::Agent(other, AgentTrouble::Hang))
-        || troubles.has(Trouble::Database(other, DatabaseTrouble::SlowStart));
-    if has_lease && never_starts && world.planes().serves(name, other) {
-        return Some(Exception::EndlessStart);
+    if troubles.has(Trouble::Agent(1 - healthy, AgentTrouble::Hang)) {
+        return Some(Exception::StopUnconfirmed);
     }
-    world.database().and_then(|_| world.protection().exception())
+    let max_loss = world.cluster().groups[name].database.as_ref()?.max_loss;
+    if world.database()?.loses_more_than(healthy, max_loss) {
+        return Some(Exception::StandbyBehind);
+    }
+    (max_loss == MaxLoss::None && world.protection().is_new()).then_some(Exception::NewPrimary)
 }

@@ -141,28 +141,74 @@ pub(super) struct Fault {
     pub(super) actions: &'static str,
     /// The further time that the controllers may need.
     pub(super) slows_by: Micros,
+    /// The further time that the timers allow before it counts as a failure.
+    found_after: Micros,
+    pub(super) then: Stage,
 }
 
+/// The second stage of a fault.
+#[derive(Clone, Copy, Debug)]
+pub(super) struct Stage {
+    pub(super) after: Micros,
+    actions: &'static str,
+}
+
+impl Fault {
+    const fn then(self, after_s: u64, actions: &'static str) -> Self {
+        Self { then: Stage { after: after_s * SECOND, actions }, ..self }
+    }
+
+    const fn found_after(self, seconds: u64) -> Self {
+        Self { found_after: seconds * SECOND, ..self }
+    }
+
+    /// Returns the time by which it may prolong an interruption, beside a failover.
+    pub(super) const fn further_time(&self) -> Micros {
+        self.slows_by + self.found_after + self.then.after
+    }
+
+    /// Returns each action with its delay.
+    pub(super) fn stages(&self) -> impl Iterator<Item = (Micros, &'static str)> {
+        let stages = [Stage { after: 0, actions: self.actions }, self.then];
+        stages
+            .into_iter()
+            .flat_map(|stage| stage.actions.split_terminator(';').map(move |it| (stage.after, it)))
+    }
+}
+
+/// The time after which a start makes its plane unhealthy: `lease.start`, and the check `agent-lasting`.
+const START: Micros = 15 * SECOND;
+
+const SITE_LOST: &str = "plane $plane hang; crash $plane; agent $agent host-dies for 3600s";
+
 const fn fault(setups: &'static [Setup], actions: &'static str) -> Fault {
-    Fault { setups, actions, slows_by: 0 }
+    Fault { setups, actions, slows_by: 0, found_after: 0, then: Stage { after: 0, actions: "" } }
 }
 
 #[rustfmt::skip]
 pub(super) const FAULTS: &[Fault] = &[
     fault(SETUPS, "plane $plane dead"),
     fault(&[Shared, Room, Follower], "service pay on $plane hang"),
-    fault(&[Shared], "path from dns to $plane blocked"),
+    fault(&[Shared], "path from dns to $plane blocked").found_after(5),
     fault(UNLEASED, "plane $plane hang; crash $plane"),
-    fault(LEASED, "plane $plane hang; crash $plane; agent $agent host-dies for 3600s"),
+    fault(LEASED, SITE_LOST),
     fault(&[Exclusive], "plane $plane hang; cut off $plane; agent $agent is-cut-off for 3600s"),
     fault(&[Exclusive], "agent $agent hooks-hang for 3600s"),
     fault(&[Database, Synchronous], "plane $plane hang; cut off $plane; agent $agent is-cut-off for 3600s; \
         database on $plane cannot-replicate for 3600s"),
     fault(DATABASES, "database on $plane crashes for 3600s"),
-    fault(&[Database], "database on $plane hangs for 3600s"),
-    fault(&[Database], "database on $plane starts-slowly for 3600s"),
-    fault(&[Database], "database on $plane crashes for 1s; database on $plane starts-slowly for 3600s"),
+    fault(&[Database], "database on $plane hangs for 3600s").found_after(10),
+    Fault { slows_by: START, ..fault(&[Database], "database on $plane starts-slowly for 3600s") },
+    Fault { slows_by: START, ..fault(&[Database], "database on $plane crashes for 1s; database on $plane starts-slowly for 3600s") },
     fault(&[Database], "database on $plane crashes for 3600s; agent $agent host-dies for 5s"),
+    fault(&[Database, Synchronous], "database on $plane hangs for 3600s").then(7, SITE_LOST),
+    fault(&[Database, Synchronous], "database on $plane crashes for 3600s").then(3, SITE_LOST),
+    fault(&[Database], "database on $plane loses-peer for 3600s").then(12, SITE_LOST),
+    fault(&[Database], "chore maintain").then(2, SITE_LOST),
+    fault(ONE_EACH, "crash third"),
+    fault(ONE_EACH, "cut $plane from $other"),
+    fault(&[Database, Synchronous], "cut $plane from $other; database on $plane loses-peer for 3600s; \
+        database on $plane cannot-replicate for 3600s"),
     Fault { slows_by: 45 * SECOND, ..fault(&[Shared], "plane $plane hang; crash $plane; disk of $other takes 2s; disk of third takes 2s") },
     Fault { slows_by: 20 * SECOND, ..fault(&[Database], "plane $plane hang; crash $plane; agent $agent host-dies for 3600s; \
         disk of $other takes 400ms; disk of third takes 400ms") },

@@ -9,8 +9,7 @@ use crate::world::World;
 
 /// Returns whether the log has a guarantee for the group's database.
 pub(crate) fn is_guaranteed(view: &View, group: &GroupName) -> bool {
-    let replication = view.ledger.database(group).and_then(|(_, it)| it.replication.as_ref());
-    replication.is_some_and(|logged| logged.report.guarantee.is_some())
+    view.ledger.database(group).is_some_and(|(_, it)| it.is_protected())
 }
 
 /// Returns whether the group's standby may lack data, so that a person must accept the loss.

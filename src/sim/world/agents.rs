@@ -178,10 +178,7 @@ impl Holders {
         }
         let from_here = matches!(
             input,
-            AgentInput::Kept { .. }
-                | AgentInput::HookEnded { .. }
-                | AgentInput::StateRead { .. }
-                | AgentInput::ServerRead { .. }
+            AgentInput::Kept { .. } | AgentInput::HookEnded { .. } | AgentInput::ServerRead { .. }
         );
         if host.sleeps(env.now) && !from_here {
             return;

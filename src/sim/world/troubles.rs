@@ -55,7 +55,9 @@ impl World {
             round_trip: self.env.params.distance.round_trip,
         };
         if let Some(it) = &self.holders.database {
-            let lease = review.ledger.tenure(&it.group).and_then(|lease| lease.active());
+            let lease = review.ledger.tenure(&it.group).and_then(|lease| {
+                lease.active().or_else(|| lease.fence_standing().map(|it| (&it.plane, it.epoch)))
+            });
             let lease = lease
                 .and_then(|(plane, epoch)| Some((self.env.cluster.plane_index(plane)?, epoch)));
             let book = &mut self.env.book;

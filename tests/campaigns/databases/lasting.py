@@ -111,9 +111,19 @@ def second_failure(lab, old, new):
     lab.power_on(new)
 
 
+def maintenance_site_lost(lab, old, new):
+    with maintenance(lab, new):
+        lab.power_off(old)
+        lab.await_writes(new)
+    lab.power_on(old)
+
+
 def maintenance_cut_off(lab, old, new):
+    """The freeze keeps the group there, so that the agent must undo its own fence."""
+    lab.command("freeze", GROUP)
     with maintenance(lab, old):
         lab.sites.cut_off(old)
         time.sleep(10)
         lab.sites.heal()
         lab.await_writes(old)
+    lab.command("thaw", GROUP)

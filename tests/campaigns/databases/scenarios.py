@@ -213,6 +213,16 @@ def replay_backlog(lab, old, new):
     lab.power_on(old)
 
 
+def agent_away_power_loss(lab, old, new):
+    """Only the primary itself sees that its standby follows."""
+    lab.stop_agent(new)
+    time.sleep(lab.max_loss + 2)
+    lab.power_off(old)
+    lab.start_agent(new)
+    lab.await_writes(new)
+    lab.power_on(old)
+
+
 def link_cut(lab, old, new, port=None):
     lab.sites.cut_link(port)
     lab.await_no_guarantee()
@@ -399,6 +409,8 @@ SCENARIOS = {
         Scenario("archive-at-standby", lasting.archive_lost_with_standby, moves=False, lossless=True, max_pause=10, **POSTGRESQL),
         Scenario("archive-fails", lasting.archive_fails, **UNNOTICED, **POSTGRESQL),
         Scenario("second-failure", lasting.second_failure, moves=True, **OWN_SERVERS),
+        Scenario("maintenance-site-lost", lasting.maintenance_site_lost, moves=True, **OWN_SERVERS),
+        Scenario("agent-away-power-loss", agent_away_power_loss, moves=True, **POSTGRESQL),
         Scenario("maintenance-cut-off", lasting.maintenance_cut_off, moves=False, lossless=True, fences=True, **OWN_SERVERS),
         Scenario("leader-lost", leader_lost, moves=False, **PAIRS),
         Scenario("pairs-planned", planned, moves=True, **PLANNED, **PAIRS),

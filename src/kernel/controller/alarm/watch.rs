@@ -202,8 +202,7 @@ impl AlarmSources<'_> {
         let why = reasons::several(&holds);
         let ledger = &self.cx.ledger;
         let lacks_data = |hold: &Hold| matches!(hold, Hold::TargetLacksData(_));
-        let route = ledger.routes().get(group);
-        let to = route.and_then(|route| ledger.config()?.other_plane(&route.plane));
+        let to = ledger.plane_to_switch_to(group);
         // A forced switch ignores the target's health, so it is no advice for a target that is down.
         let target_up =
             || ledger.facts(group, Evidence::Reports).is_some_and(|it| it.target.good());
@@ -214,7 +213,9 @@ impl AlarmSources<'_> {
         } else if holds.iter().all(own) {
             reasons::group_held_by_policy(&group, &why)
         } else if let Some(to) = to.filter(|_| {
-            holds.iter().any(lacks_data) && ledger.maintenance(group).is_none() && target_up()
+            holds.iter().any(lacks_data)
+                && ledger.maintenance_against_move(group).is_none()
+                && target_up()
         }) {
             reasons::data_group_held(&group, &why, &ledger.data_loss(group, to), &to)
         } else {

@@ -38,6 +38,10 @@ impl Leader {
                     if is_awake_in_outage(&cx.ledger, &group) {
                         self.questions.on_new_evidence(cx, &group);
                     }
+                    if cx.ledger.has_lease_without_users(&group) {
+                        self.steps.wake_group(&cx.ledger, &group);
+                        self.questions.ask_if_suspect(cx, &group);
+                    }
                     self.standby.review(&cx.ledger, &group);
                 }
             }
@@ -209,7 +213,10 @@ impl Leader {
         if switchover.state.ended() {
             measure_steps(out, &switchover);
         }
-        if switchover.state.ended() || switchover.state.is_waiting() {
+        if switchover.state.ended()
+            || switchover.state.is_waiting()
+            || cx.ledger.has_lease_without_users(&switchover.group)
+        {
             // No confirmation round opens while a switchover is in flight, and the observers do not
             // repeat their reports of a plane that failed meanwhile.
             self.questions.ask_if_suspect(cx, &switchover.group);

@@ -21,7 +21,7 @@ use crate::health::Verdict;
 use crate::lease::{FailedFence, Proof};
 use crate::ledger::{Evidence, FenceProof};
 use crate::policy::Hold;
-use crate::switchover::{Event, Hook, Kind, Origin, State, Step, Switchover};
+use crate::switchover::{Event, Hook, Kind, State, Switchover};
 
 /// The health votes' verdict on the target of a switchover that is fencing.
 enum TargetHealth {
@@ -352,13 +352,9 @@ impl Driver<'_> {
     }
 
     /// Returns the time from which a move stops waiting for its target: at once if the application's start has failed, and
-    /// in a planned move of a database, also if the promotion is late. It returns only once, so that it cannot
-    /// interrupt a slow promotion again and again.
+    /// in a planned move of a database, also if the target fails or the promotion is late.
     fn return_time(&mut self, switchover: &Switchover) -> Option<Moment> {
-        if switchover.kind == Kind::Forced
-            || switchover.origin == Some(Origin::FailedTarget)
-            || switchover.steps.iter().any(|it| it.step == Step::Undoing)
-        {
+        if !switchover.may_be_undone() {
             return None;
         }
         if self.cx.ledger.has_failed_start(switchover) {
@@ -368,6 +364,7 @@ impl Driver<'_> {
             self.cx.ledger.database(&switchover.group).filter(|_| switchover.graceful())?;
         Some(match switchover.state {
             State::Stuck => self.cx.now,
+            _ if self.target_fails(switchover) => self.cx.now,
             // Its stores have taken over, and its agent reports when the start has had its time.
             _ if self.cx.ledger.starting_processes(switchover).is_some() => Moment::NEVER,
             _ => {
@@ -378,6 +375,15 @@ impl Driver<'_> {
         })
     }
 
+    /// Returns whether the target's database has failed while the source could take it back. Other services may fail
+    /// merely because no primary runs.
+    fn target_fails(&self, switchover: &Switchover) -> bool {
+        let (ledger, Switchover { group, from, to, .. }) = (&self.cx.ledger, switchover);
+        ledger.has_lease_without_users(group)
+            && ledger.is_database_down(group, to)
+            && ledger.reported(group, from).good()
+    }
+
     /// Takes the lease back from a target that has not started in time, if it does.
     fn return_if_due(&mut self, switchover: &Switchover) -> bool {
         let (ledger, Switchover { id, group, to, .. }) = (&self.cx.ledger, switchover);
@@ -386,7 +392,18 @@ impl Driver<'_> {
             return false;
         }
         let why = match (ledger.starting_processes(switchover), ledger.database(group)) {
-            (Some(report), _) => reasons::application_not_started(group, to, &report.error),
+            (Some(report), _)
+                if ledger.has_failed_start(switchover) || !self.target_fails(switchover) =>
+            {
+                reasons::application_not_started(group, to, &report.error)
+            }
+            (None, Some((_, status)))
+                if self.target_fails(switchover)
+                    && status.server(to).is_none_or(|it| it.note.is_none()) =>
+            {
+                reasons::return_target_down(to, &ledger.reported(group, to).reason())
+            }
+            (Some(_), _) => reasons::return_target_down(to, &ledger.reported(group, to).reason()),
             (None, Some((settings, status))) => {
                 let note = status.server(to).and_then(|server| server.note.as_ref());
                 reasons::database_not_promoted(&settings.name, to, &settings.within, &note)
@@ -484,6 +501,15 @@ impl Driver<'_> {
             + self.cx.speeds.allowance();
         if self.cx.now < due {
             return self.fencing.wait_until(*id, due);
+        }
+        if self.target_fails(switchover) {
+            // A new lease would serve nobody, and end the bound on which a failover can leave the target.
+            self.fencing.wait_until(*id, self.cx.now + limits::ASK_BACKOFF_MIN);
+            return self.fencing.note_no_active_plane(
+                self.cx,
+                *id,
+                reasons::database_loss_unknown(from),
+            );
         }
         let note = reasons::database_return_given_up(to, from);
         self.steps.advance_with(self.out, *id, Event::RetryActivating, None, Some(proof), note);

@@ -68,6 +68,7 @@ fn tell(f: &mut Fixture, at: &str, state: DatabaseState, replication: Option<Rep
         replication,
         key: String::new(),
         marks: BTreeSet::new(),
+        keeps_first_bound: false,
     });
     f.log(Command::Database {
         stores: BTreeMap::new(),

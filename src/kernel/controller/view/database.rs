@@ -238,10 +238,10 @@ impl<'a> DatabaseView<'a> {
         let given = self.status.replication.as_ref().and_then(|it| it.report.guarantee);
         let loss = self.ledger.data_loss(self.group, self.standby);
         let passes = loss.is_some_and(|it| it.is_allowed(self.settings));
-        if let Some(why) = self.maintenance() {
-            return Err(NoGuarantee { why, advice: "" });
-        }
         given.filter(|_| self.leased && self.status.adopted && passes).ok_or_else(|| {
+            if let Some(why) = self.maintenance() {
+                return NoGuarantee { why, advice: "" };
+            }
             let mut found = self.obstacle();
             let commits_alone = self
                 .fresh(self.primary)

@@ -4,10 +4,13 @@
 use std::collections::{BTreeSet, VecDeque};
 use std::time::Duration;
 
-use biplane_model::{DatabaseRole, DatabaseState, Duty, Epoch, GroupName, LocalFacts, Moment};
+use biplane_model::{
+    DatabaseRole, DatabaseState, Duty, EngineKind, Epoch, GroupName, LocalFacts, Moment,
+};
 use serde::{Deserialize, Serialize};
 
 use super::exchange::{AgentOutput, HookKind};
+use super::first_bound::FirstBound;
 use super::held::AgentGroup;
 use super::reports::Reporter;
 use super::writes::Writes;
@@ -18,6 +21,10 @@ use crate::lease::held_lease::Phase;
 pub(super) const POLL_INTERVAL: Duration = Duration::from_millis(250);
 /// Time between two readings while a switchover waits for positions.
 const POLL_INTERVAL_FENCED: Duration = Duration::from_millis(100);
+/// Time after which a reading in progress shows that the server may hang. Engines say so only after seconds.
+const READING_OVERDUE: Duration = Duration::from_millis(500);
+/// Time for which a reply of the other agent counts as its present state.
+const PEER_FRESH: Duration = Duration::from_millis(1_500);
 /// Delay before `follow`, `synchronous` or `asynchronous` runs again.
 const STEP_RETRY: Duration = Duration::from_secs(1);
 /// Delay before `follow` runs again on a server that waits for permission to discard a fork.
@@ -67,8 +74,23 @@ pub(super) struct Server {
     commits_wait: bool,
     pub(super) quiet: Option<Quiet>,
     pub(super) guarantor: Option<Guarantor>,
+    /// The guarantee of a server that has yet to become the primary.
+    #[serde(default)]
+    pub(super) first_bound: Option<FirstBound>,
+    /// The last epoch in which this process has begun to start the server.
+    #[serde(default)]
+    pub(super) started_in: Option<Epoch>,
     #[serde(default)]
     pub(super) writes: Writes,
+    /// The time of the other agent's last reply, or at which this one last had no reason to ask.
+    #[serde(default)]
+    pub(super) peer_heard_at: Moment,
+    /// Whether the other agent has ever asked or answered this process.
+    #[serde(default)]
+    pub(super) has_met_peer: bool,
+    /// The last time at which the other agent's server could have been promoted.
+    #[serde(default)]
+    pub(super) successor_seen_at: Option<Moment>,
     /// The time at which the controllers last granted a renewal.
     pub(super) granted_at: Option<Moment>,
     pub(super) ask_at: Moment,
@@ -89,6 +111,7 @@ impl Server {
         Self {
             started: now,
             in_order_at: now,
+            peer_heard_at: now,
             reporter: Reporter::new(key),
             writes: Writes::Bounded,
             ..Self::default()
@@ -149,6 +172,23 @@ impl Server {
         (!changing && self.read_at >= Some(self.role_changed_at)).then_some(self.state.role)
     }
 
+    /// Returns whether the server does not answer, or is late with its answer.
+    pub(super) fn is_silent(&self, now: Moment) -> bool {
+        self.state.role == DatabaseRole::Unresponsive
+            || self.reading.is_some_and(|began| now.since(began) >= READING_OVERDUE)
+    }
+
+    /// Returns whether the other plane could take over. Otherwise nobody gains if a silent primary is stopped.
+    pub(super) fn has_successor(&self, now: Moment) -> bool {
+        self.successor_seen_at.is_some_and(|at| now.since(at) < PEER_FRESH)
+    }
+
+    /// Returns whether any store was read as a primary. The joint role is that of the one that is least ready.
+    pub(super) fn has_primary(&self) -> bool {
+        self.state.role == DatabaseRole::Primary
+            || self.stores.values().any(|it| it.state.role == DatabaseRole::Primary)
+    }
+
     fn read_due(&self) -> Moment {
         let Some(last) = self.read_at else { return Moment::ZERO };
         let quiet_since = self.quiet.map_or(Moment::ZERO, |quiet| quiet.since);
@@ -175,6 +215,7 @@ impl AgentGroup {
         state: DatabaseState,
         local: LocalFacts,
         stores: StoreReports,
+        now: Moment,
     ) {
         let running = self.running_hook();
         let Some(server) = &mut self.server else { return };
@@ -184,6 +225,7 @@ impl AgentGroup {
         if server.state.role == DatabaseRole::Primary && server.writes.lacks_position() {
             server.writes = Writes::Unbounded;
         }
+        server.note_unwritten(began);
         let acts = matches!(self.hold.phase(), Phase::Acting { .. });
         if acts && server.role(running) == Some(DatabaseRole::Primary) {
             let synchronous = server.state.synchronous && server.knows_commit_mode(running);
@@ -191,7 +233,14 @@ impl AgentGroup {
                 server.commits_wait = synchronous;
             }
             let state = DatabaseState { synchronous, ..server.state.clone() };
-            server.guarantor.iter_mut().for_each(|it| it.sample(began, &state, &server.stores));
+            let Some(guarantor) = &mut server.guarantor else { return };
+            guarantor.sample(began, &state, &server.stores);
+            // A copy of the standby may stream under its name, so the other agent's word comes first. And agents that
+            // have never met would hide a closed port.
+            let is_needed =
+                server.has_met_peer && now.since(server.peer_heard_at) > POLL_INTERVAL * 2;
+            let confirmed = local.confirmed.filter(|_| is_needed);
+            confirmed.into_iter().for_each(|it| guarantor.confirm(it, now));
         }
     }
 
@@ -199,34 +248,37 @@ impl AgentGroup {
     /// stops the service.
     pub(super) fn review_database(&mut self, now: Moment) {
         let (running, is_left_alone) = (self.running_hook(), self.is_left_alone());
+        self.review_first_bound(now);
         let vouching = self.vouching();
         let Some(server) = &mut self.server else { return };
-        let role = server.role(running);
-        let seq = server.reporter.seq();
+        let (role, is_silent, has_primary) =
+            (server.role(running), server.is_silent(now), server.has_primary());
+        let (seq, has_successor) = (server.reporter.seq(), server.has_successor(now));
         let database = self.entry.as_ref().and_then(|entry| entry.database.as_deref());
         match self.hold.phase() {
             Phase::Acting { epoch } => {
                 server.restart_at = None;
                 let guarantor = server.guarantor.get_or_insert_with(|| Guarantor::new(epoch));
                 server.writes = guarantor.binding().map_or(Writes::Unbounded, |_| Writes::Bounded);
+                let stops = guarantor.deadline() != Moment::NEVER;
+                // A Patroni site is also silent while it elects another primary.
+                let goes_on = !has_successor
+                    || guarantor.sees_writes(now)
+                    || database.is_some_and(|it| it.engine == EngineKind::Patroni);
+                let hangs =
+                    (is_silent && !(stops && goes_on)) || (stops && server.local.is_disk_stuck);
                 match (role, self.entry.as_ref().zip(database)) {
                     // The lease goes on, so that the administrator can stop and start the server.
-                    _ if is_left_alone => guarantor.withdraw(seq),
-                    // A withdrawal would keep a primary running that cannot write, and prevent its failover. So if the
-                    // standby falls behind, it stops in time, and then counts as crashed.
-                    (
-                        Some(DatabaseRole::Primary | DatabaseRole::Unresponsive),
-                        Some((_, database)),
-                    ) if server.local.is_disk_stuck
-                        && guarantor.deadline() != Moment::NEVER
-                        && !database.is_in_maintenance() =>
-                    {
-                        server.restart_at = Some(now + RESTART_DELAY);
+                    _ if is_left_alone && role != Some(DatabaseRole::Primary) => {
+                        guarantor.withdraw(seq)
                     }
-                    // A synchronous primary acknowledges nothing without the standby, however slow
-                    // it is.
-                    (Some(DatabaseRole::Unresponsive), _)
-                        if guarantor.deadline() == Moment::NEVER => {}
+                    // A withdrawal would keep a primary running that cannot write, and prevent its failover. So it
+                    // stops in time, and then counts as crashed. A synchronous one acknowledges nothing alone.
+                    (Some(DatabaseRole::Primary | DatabaseRole::Unresponsive), _)
+                        if hangs && !is_left_alone =>
+                    {
+                        server.restart_at = stops.then(|| now + RESTART_DELAY);
+                    }
                     (
                         None
                         | Some(
@@ -236,10 +288,10 @@ impl AgentGroup {
                         ),
                         settings,
                     ) => match settings {
-                        Some((entry, database)) if !database.is_in_maintenance() => {
-                            guarantor.review(database, entry.length, seq, now);
+                        Some((entry, database)) => {
+                            guarantor.review(database, entry.length, seq, now)
                         }
-                        Some(_) | None => guarantor.withdraw(seq),
+                        None => guarantor.withdraw(seq),
                     },
                     (Some(_), _) => {
                         let waits = guarantor.binding().is_some();
@@ -250,10 +302,7 @@ impl AgentGroup {
             }
             Phase::Stopped {} => {
                 let active = self.entry.as_ref().and_then(|entry| entry.plane.as_ref());
-                // The joint role is that of the store which is least ready.
-                let takes_writes = role == Some(DatabaseRole::Primary)
-                    || (role.is_some()
-                        && server.stores.values().any(|it| it.state.role == DatabaseRole::Primary));
+                let takes_writes = role.is_some() && has_primary;
                 if takes_writes || is_left_alone {
                     server.writes = Writes::Unbounded;
                 } else if role.is_some() && server.writes.is_unchanged(&server.state) {
@@ -283,8 +332,15 @@ impl AgentGroup {
             }
             Phase::Starting { .. } | Phase::Stopping { .. } => {}
         }
-        let guarantor = self.server.as_ref().and_then(|it| it.guarantor.as_ref());
-        self.hold.set_deadline(guarantor.map_or(Moment::NEVER, Guarantor::deadline));
+        self.set_deadline();
+    }
+
+    /// Makes the lease end when the guarantee requires it.
+    pub(super) fn set_deadline(&mut self) {
+        let Some(server) = &self.server else { return };
+        let guarantors =
+            server.guarantor.iter().chain(server.first_bound.iter().map(|it| &it.guarantor));
+        self.hold.set_deadline(guarantors.map(Guarantor::deadline).min().unwrap_or(Moment::NEVER));
     }
 
     /// Fences what is left of a server that is no longer the primary.
@@ -339,7 +395,7 @@ impl AgentGroup {
         let fence = fence.filter(|_| idle).map(|fence| fence.index);
         let stands_by = idle && self.stands_by() && !self.is_left_alone();
         let database = self.entry.as_ref().and_then(|entry| entry.database.as_ref());
-        let lacks_primary = database.is_some_and(|it| it.kept.is_some());
+        let lacks_primary = database.is_some_and(|it| it.kept.is_some() || it.has_first_bound);
         let Some(server) = &mut self.server else { return };
         if server.quiet.map(|quiet| quiet.fence) != fence {
             server.quiet = fence.map(|fence| Quiet { fence, since: now });
@@ -428,11 +484,7 @@ impl AgentGroup {
             return;
         };
         let waits = server.commits_wait;
-        let wanted = if database.is_in_maintenance() {
-            waits && guarantor.binding().is_some()
-        } else {
-            guarantor.wants_synchronous(database.max_loss, entry.length, waits, now)
-        };
+        let wanted = guarantor.wants_synchronous(database.max_loss, entry.length, waits, now);
         let (hook, reason) = match (waits, wanted) {
             (false, true) if role == DatabaseRole::Primary => {
                 (HookKind::Synchronous, "the standby has caught up")
@@ -451,7 +503,7 @@ impl AgentGroup {
             (Phase::Acting { .. }, DatabaseRole::Unresponsive) => {
                 Some("the database does not answer")
             }
-            (Phase::Stopped {}, _) if server.restart_at.is_some() => {
+            (Phase::Stopped {} | Phase::Starting { .. }, _) if server.restart_at.is_some() => {
                 Some("the database has stopped by itself")
             }
             (Phase::Stopped {}, DatabaseRole::Forked) => {

@@ -112,11 +112,6 @@ pub enum AgentInput {
     /// Like `HandOver`, for every service.
     Restart,
     /// The result of `ReadState`.
-    StateRead {
-        group: GroupName,
-        state: DatabaseState,
-    },
-    /// Like `StateRead`, with what a built-in engine knows beside the state.
     ServerRead {
         group: GroupName,
         state: DatabaseState,
@@ -174,7 +169,7 @@ pub enum AgentOutput {
         /// The deadline. Each renewal postpones that of `activate`.
         by: Moment,
     },
-    /// Read the state of the group's database. The runtime must always answer, with `StateRead`.
+    /// Read the state of the group's database. The runtime must always answer, with `ServerRead`.
     ReadState { group: GroupName },
     /// Report the group's database to the controllers.
     Report { group: GroupName, report: Box<DatabaseReport>, stores: StoreReports },

@@ -69,6 +69,9 @@ pub(super) struct AgentGroup {
     pub(super) answered_at: Moment,
     /// Whether the `activate` hook has failed and not succeeded since.
     pub(super) start_failed: bool,
+    /// The time at which the last `activate` hook began.
+    #[serde(default)]
+    pub(super) starting_since: Moment,
     /// The settings of the `check` hook, which is next due at `check_at`.
     pub(super) check: Option<CheckRule>,
     pub(super) check_at: Moment,
@@ -130,6 +133,7 @@ impl AgentGroup {
             unwell: None,
             answered_at: Moment::ZERO,
             start_failed: false,
+            starting_since: Moment::ZERO,
             check: None,
             check_at: Moment::ZERO,
             check_failures: 0,
@@ -257,6 +261,8 @@ impl AgentGroup {
             {
                 if let Some(HolderAction::Start { epoch, by }) = self.hold.order(now) {
                     self.server.iter_mut().for_each(|it| it.writes.on_start(&it.state));
+                    self.begin_first_bound(epoch, now);
+                    self.starting_since = now;
                     self.is_spared &= self.awaits_adoption();
                     self.on_activation(now);
                     self.run(group, (HookKind::Activate, Some(epoch)), "it may act", by, out);

@@ -1,7 +1,7 @@
 //! The exchange between the two agents of a database. The primary's agent learns the standby's
 //! position. With `on_loss = "peer"`, it also gets its lease renewed while no controller answers.
 
-use biplane_model::{ConcernKind, Moment};
+use biplane_model::{ConcernKind, DatabaseRole, Moment};
 
 use super::Agent;
 use super::database::POLL_INTERVAL;
@@ -19,7 +19,8 @@ impl Agent {
     /// `None` if this agent has no database in that group.
     pub fn answer_peer(&mut self, request: PeerRequest, now: Moment) -> Option<PeerReply> {
         let held = self.groups.get_mut(&request.group)?;
-        let server = held.server.as_ref()?;
+        let server = held.server.as_mut()?;
+        server.has_met_peer = true;
         let (mut state, stores) = (server.state.clone(), server.stores.clone());
         state.concerns.retain(|it| it.kind == ConcernKind::Loss);
         let promised = request.renewal.as_ref().is_some_and(|renewal| held.promise(renewal, now));
@@ -58,9 +59,15 @@ impl AgentGroup {
     }
 
     pub(super) fn on_peer_reply(&mut self, reply: &PeerReply, now: Moment) {
+        if let Some(server) = &mut self.server {
+            (server.peer_heard_at, server.has_met_peer) = (now, true);
+            let is_whole =
+                matches!(reply.state.role, DatabaseRole::Standby | DatabaseRole::Stopped);
+            server.successor_seen_at = is_whole.then_some(now);
+        }
         let guarantor = self.server.as_mut().and_then(|server| server.guarantor.as_mut());
         if let Some(guarantor) = guarantor.filter(|it| it.epoch() == reply.request.epoch) {
-            guarantor.compare(&reply.state, &reply.stores);
+            guarantor.compare(&reply.state, &reply.stores, now);
         }
         if let Some(renewal) = reply.request.renewal.as_ref().filter(|_| reply.promised) {
             self.hold.extended(renewal, now);

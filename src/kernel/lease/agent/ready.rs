@@ -38,6 +38,8 @@ impl AgentGroup {
         // renewal intervals.
         let time_limit = entry.length + entry.renew * (2 * STANDBY_RENEW_FACTOR);
         let lapsed = |since: Moment, for_long: Duration| now.since(since) > for_long;
+        let start =
+            entry.application.as_ref().and_then(|it| it.start_ms).map(Duration::from_millis);
         if let Some(problem) = self.database_problem(now) {
             return Some(problem);
         }
@@ -52,6 +54,9 @@ impl AgentGroup {
                 Some("its check failed, and it was stopped")
             }
             _ if here && self.start_failed => Some("its hook `activate` fails"),
+            Phase::Starting { .. } if start.is_some_and(|it| lapsed(self.starting_since, it)) => {
+                Some("its start does not finish")
+            }
             // A newly activated plane has one lease length to obtain a grant.
             Phase::Stopped {} if here && lapsed(self.answered_at, entry.length) => {
                 Some("its plane is active, but it has no lease")

@@ -3,19 +3,22 @@
 
 use std::time::Duration;
 
-use biplane_model::{DatabaseRole, DatabaseState, Duty, MaxLoss, Moment};
+use biplane_model::{Concern, ConcernKind, DatabaseRole, DatabaseState, Duty, MaxLoss, Moment};
 use serde::{Deserialize, Serialize};
 
 use super::database::POLL_INTERVAL;
 use super::exchange::RETRY_INTERVAL;
 use super::held::AgentGroup;
 use super::writes::Writes;
+use crate::lease::Phase;
 use crate::lease::database::{DatabaseReport, ReplicationReport, StoreReports};
 
 /// Minimum time between two reports that differ only in lag or progress.
 const PROGRESS_INTERVAL: Duration = Duration::from_secs(2);
 /// Time after which a report is sent although nothing has changed.
 const REFRESH_INTERVAL: Duration = Duration::from_secs(10);
+/// Time after which the other agent's silence is reported, if no loss of the guarantee shows it.
+const PEER_MISSED_AFTER: Duration = Duration::from_secs(30);
 
 /// The last report of one database.
 #[derive(Clone, Debug, Default, Serialize, Deserialize)]
@@ -121,14 +124,29 @@ impl AgentGroup {
         if entry.database.as_ref().is_some_and(|database| database.drill.is_none()) {
             server.marks.clear();
         }
+        let mut state = server.state.clone();
+        if !matches!(self.hold.phase(), Phase::Acting { .. }) {
+            server.peer_heard_at = now;
+        }
+        let is_given = guarantor.is_some_and(|it| it.binding().is_some());
+        if is_given && now.since(server.peer_heard_at) > PEER_MISSED_AFTER {
+            let text =
+                "the other plane's agent does not answer, so only the controllers renew this lease";
+            state.concerns.push(Concern::new(
+                ConcernKind::Warning,
+                text,
+                "check that it runs, and its `listen` port",
+            ));
+        }
         let report = DatabaseReport {
             seq: server.reporter.seq() + 1,
             plane: self.hold.plane().clone(),
-            state: server.state.clone(),
+            state,
             fence: server.fence_of_state(),
             replication: guarantor.map(|it| it.report(now)),
             key: server.reporter.key.clone(),
             marks: server.marks.clone(),
+            keeps_first_bound: server.local.duty == Duty::Sole,
         };
         let mut stores = server.stores.clone();
         for (name, store) in &mut stores {

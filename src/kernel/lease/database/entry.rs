@@ -48,6 +48,10 @@ pub struct DatabaseEntry {
     /// The guarantee that the log keeps while no primary runs. Since ruleset 14.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub kept: Option<KeptBound>,
+    /// Whether the log relies on the plane with the lease to keep `max_loss` from its first write on, although
+    /// no standby follows it yet. Since ruleset 15.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub has_first_bound: bool,
     /// The promotions before this lease. Since ruleset 14.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub promotions: Option<Promotions>,
@@ -78,11 +82,6 @@ pub struct KeptBound {
 impl DatabaseEntry {
     fn maintenance(&self) -> Option<&DatabaseOrder> {
         self.order.as_ref().filter(|order| order.kind == OrderKind::Maintenance)
-    }
-
-    /// Returns whether either server is in maintenance. The database then does not move.
-    pub fn is_in_maintenance(&self) -> bool {
-        self.maintenance().is_some()
     }
 
     /// Returns whether the server on `plane` is left to its administrator.

@@ -6,6 +6,9 @@
 //! asynchronous primary must stop within the guaranteed time of the newest covered sample, and a
 //! synchronous one must keep waiting for the standby.
 //!
+//! Only a primary that is seen to write ahead of its standby withdraws the guarantee. One that cannot be
+//! read keeps it, and so stops in time.
+//!
 //! A group with several stores has one guarantee, which covers each store with its own limit.
 
 use std::collections::{BTreeMap, VecDeque};
@@ -20,11 +23,15 @@ use serde::{Deserialize, Serialize};
 use super::entry::DatabaseEntry;
 use super::report::{DatabaseReport, ReplicationReport};
 use super::stores::{Store, StoreProgress, StoreReports};
+use crate::lease::Terms;
 use crate::lease::limits::POSITIONS;
 
 /// The shortest time without a covered sample after which a guarantee is withdrawn. With a healthy
 /// standby, the newest covered sample is up to three polls and a round trip old.
 const TIMEOUT_MIN: Duration = Duration::from_millis(1_500);
+
+/// Time for which an advance of the standby shows that the primary works: a few polls.
+const WRITES_SEEN_FOR: Duration = Duration::from_millis(750);
 
 /// A position of the primary.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -56,6 +63,15 @@ struct Progress {
     pending: VecDeque<Sample>,
     /// The newest covered sample.
     covered: Option<Sample>,
+    /// The standby's last position, and the time at which it was first seen there.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    standby: Option<Advance>,
+}
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+struct Advance {
+    position: u64,
+    at: Moment,
 }
 
 impl Progress {
@@ -64,6 +80,7 @@ impl Progress {
         if self.history != state.history {
             self.history.clone_from(&state.history);
             self.pending.clear();
+            self.standby = None;
         }
         if self.pending.len() >= POSITIONS {
             self.pending = self.pending.iter().copied().step_by(2).collect();
@@ -71,18 +88,26 @@ impl Progress {
         self.pending.push_back(Sample { at, position, synchronous: state.synchronous });
     }
 
-    fn compare(&mut self, standby: &DatabaseState) {
-        let covers = |sample: &mut Sample| {
-            standby.role == DatabaseRole::Standby && standby.covers(&self.history, sample.position)
-        };
-        while let Some(sample) = self.pending.pop_front_if(covers) {
+    fn compare(&mut self, standby: &DatabaseState, now: Moment) {
+        let follows = standby.role == DatabaseRole::Standby && standby.covers(&self.history, 0);
+        if let Some(position) = standby.position.filter(|_| follows) {
+            self.reach(position, now);
+        }
+    }
+
+    /// Records that the standby has this history up to `position`.
+    fn reach(&mut self, position: u64, now: Moment) {
+        if self.standby.is_none_or(|last| last.position < position) {
+            self.standby = Some(Advance { position, at: now });
+        }
+        while let Some(sample) = self.pending.pop_front_if(|it| it.position <= position) {
             self.covered = Some(sample);
         }
     }
 
     fn for_successor(&self) -> Self {
         let covered = self.covered.map(|sample| Sample { synchronous: false, ..sample });
-        Self { history: self.history.clone(), pending: VecDeque::new(), covered }
+        Self { history: self.history.clone(), covered, ..Self::default() }
     }
 
     fn age(&self, now: Moment) -> Duration {
@@ -119,6 +144,10 @@ pub(crate) struct Guarantor {
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
     others: BTreeMap<ServiceName, OtherStore>,
     guarantee: Guarantee,
+    /// A time before the first write under this lease, if the other plane has all earlier ones. It stands in
+    /// for a covered sample until there is one.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    began: Option<Moment>,
     /// Whether the primary, or the standby, last had a concern of the kind `loss`.
     #[serde(default)]
     primary_loses: bool,
@@ -133,6 +162,7 @@ impl Guarantor {
             first: Progress::default(),
             others: BTreeMap::new(),
             guarantee: Guarantee::None,
+            began: None,
             primary_loses: false,
             standby_loses: false,
         }
@@ -143,6 +173,24 @@ impl Guarantor {
         Self { guarantee: Guarantee::Given(bound), ..Self::new(epoch) }
     }
 
+    /// Creates the guarantee that a lease carries before its standby follows. Nothing is written before `now`.
+    pub(crate) fn beginning(epoch: Epoch, database: &DatabaseEntry, now: Moment) -> Self {
+        let mut first = Self::new(epoch);
+        first.adopt(&database.others);
+        Self { guarantee: Guarantee::Given(database.max_loss), began: Some(now), ..first }
+    }
+
+    /// Returns whether a new primary could keep `max_loss` without a standby, for as long as the controllers
+    /// need to record its withdrawal. Otherwise each failover would stop it again.
+    pub(crate) fn can_begin_with(max_loss: MaxLoss, terms: &Terms) -> bool {
+        max_loss.span() >= Self::patience(max_loss, terms.lease) + terms.lease / 2 + terms.stop
+    }
+
+    /// Records that this lease has allowed no write before `at`.
+    pub(crate) fn unwritten_at(&mut self, at: Moment) {
+        self.began = self.began.map(|began| began.max(at));
+    }
+
     pub(crate) const fn epoch(&self) -> Epoch {
         self.epoch
     }
@@ -151,6 +199,7 @@ impl Guarantor {
     /// reached the log, so it starts with a withdrawal.
     pub(crate) fn for_successor(&self, max_loss: MaxLoss) -> Self {
         let mut next = Self { first: self.first.for_successor(), ..Self::new(self.epoch) };
+        next.began = self.began;
         (next.primary_loses, next.standby_loses) = (self.primary_loses, self.standby_loses);
         for (name, OtherStore { max_loss, progress }) in &self.others {
             next.others.insert(
@@ -184,10 +233,15 @@ impl Guarantor {
             return Moment::NEVER;
         };
         let ends = self.stores(limit).filter_map(|(limit, progress)| match limit {
-            MaxLoss::AtMost(span) => Some(progress.covered?.at + span),
+            MaxLoss::AtMost(span) => Some(self.safe_until(progress)? + span),
             MaxLoss::None => None,
         });
         ends.min().unwrap_or(Moment::NEVER)
+    }
+
+    /// Returns the time before which the other plane has all writes of a store.
+    fn safe_until(&self, progress: &Progress) -> Option<Moment> {
+        progress.covered.map(|it| it.at).or(self.began)
     }
 
     /// Returns the limit and the progress of each store. `first` is the limit of the first.
@@ -215,15 +269,20 @@ impl Guarantor {
         pending.iter_mut().chain(covered).for_each(|it| it.synchronous = false);
     }
 
+    /// Records the position that the standby has confirmed to the primary itself, which the agents need not talk for.
+    pub(crate) fn confirm(&mut self, position: u64, now: Moment) {
+        self.first.reach(position, now);
+    }
+
     /// Records the state of the standby.
-    pub(crate) fn compare(&mut self, standby: &DatabaseState, stores: &StoreReports) {
+    pub(crate) fn compare(&mut self, standby: &DatabaseState, stores: &StoreReports, now: Moment) {
         if standby.role != DatabaseRole::Standby {
             return;
         }
         self.standby_loses = standby.concern(ConcernKind::Loss).is_some();
-        self.first.compare(standby);
+        self.first.compare(standby, now);
         for (name, other) in &mut self.others {
-            stores.get(name).into_iter().for_each(|it| other.progress.compare(&it.state));
+            stores.get(name).into_iter().for_each(|it| other.progress.compare(&it.state, now));
         }
     }
 
@@ -243,8 +302,15 @@ impl Guarantor {
         self.stores(max_loss).all(|(limit, it)| it.age(now) <= Self::patience(limit, lease) * 2 / 3)
     }
 
-    fn keeps_up(&self, max_loss: MaxLoss, lease: Duration, now: Moment) -> bool {
-        self.stores(max_loss).all(|(limit, it)| it.age(now) < Self::patience(limit, lease))
+    pub(crate) fn keeps_up(&self, max_loss: MaxLoss, lease: Duration, now: Moment) -> bool {
+        self.stores(max_loss).all(|(limit, it)| {
+            self.safe_until(it).is_some_and(|at| now.since(at) < Self::patience(limit, lease))
+        })
+    }
+
+    /// Returns whether the standby still receives writes. A primary that cannot be read is then only busy.
+    pub(crate) fn sees_writes(&self, now: Moment) -> bool {
+        self.first.standby.is_some_and(|it| now.since(it.at) < WRITES_SEEN_FOR)
     }
 
     /// Adopts the further stores of the cluster file, unless a guarantee binds that was given for others.

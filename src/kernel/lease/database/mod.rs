@@ -24,7 +24,7 @@ mod settings;
 mod stores;
 
 pub use entry::{DatabaseEntry, KeptBound};
-pub(super) use guarantee::Guarantor;
+pub(crate) use guarantee::Guarantor;
 pub use order::{DatabaseOrder, FilesOrder, FilesQuestion, FilesReply, OrderKind, OrderWish};
 pub use peer::{PeerReply, PeerRequest};
 pub use report::{DatabaseReport, ReplicationReport};

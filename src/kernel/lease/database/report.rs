@@ -28,6 +28,9 @@ pub struct DatabaseReport {
     /// was written.
     #[serde(default, skip_serializing_if = "BTreeSet::is_empty")]
     pub marks: BTreeSet<Epoch>,
+    /// Whether this agent obeys `DatabaseEntry::has_first_bound`. The log relies on no other. Since ruleset 15.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub keeps_first_bound: bool,
 }
 
 /// The standby's progress, as the primary's agent has measured it.
@@ -56,4 +59,19 @@ pub struct ReplicationReport {
     /// Whether a server has a concern of the kind `loss`. Positions then bound no loss.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub is_partial: bool,
+}
+
+impl ReplicationReport {
+    /// Returns the guarantee of a primary whose standby has not followed yet.
+    pub(crate) const fn unmeasured(epoch: Epoch, guarantee: MaxLoss) -> Self {
+        Self {
+            epoch,
+            guarantee: Some(guarantee),
+            history: String::new(),
+            position: 0,
+            lag_ms: None,
+            age_ms: None,
+            is_partial: false,
+        }
+    }
 }

@@ -57,13 +57,13 @@ impl Ledger {
         let Decision::Hold(holds) = self.decision(group, Evidence::Reports)? else { return None };
         let facts = self.facts(group, Evidence::Reports)?;
         let moved = self.leader_of(group).unwrap_or(group);
-        let to = self.settings.other_plane(&self.routes().get(moved)?.plane)?;
+        let to = self.plane_to_switch_to(moved)?;
         if !facts.source.fails() || self.in_flight(moved) {
             return None;
         }
         // Not even a forced switch moves a database in maintenance, whose standby may be stopped.
         if let Some((database, _)) =
-            self.database(moved).filter(|_| self.maintenance(moved).is_some())
+            self.database(moved).filter(|_| self.maintenance_against_move(moved).is_some())
         {
             return Some(Cure::EndMaintenance(database.name.clone()));
         }
@@ -90,13 +90,22 @@ impl Ledger {
         release.or_else(|| self.admitted_switch(moved, to).map(Cure::Switch))
     }
 
+    /// Returns the plane that the group's users are not on, or theirs if the other has failed with the lease.
+    pub(crate) fn plane_to_switch_to(&self, group: &GroupName) -> Option<&PlaneName> {
+        let plane = &self.routes().get(group)?.plane;
+        if self.failed_target(group, Evidence::Reports).is_some() {
+            return Some(plane);
+        }
+        self.settings.other_plane(plane)
+    }
+
     /// Returns the most careful switch that the arbiter admits.
     fn admitted_switch(&self, group: &GroupName, to: &PlaneName) -> Option<AdvisedSwitch> {
         let rules = rules_against_manual_move(self, group, to);
         let overrides: Vec<RuleName> = rules.into_iter().map(|(rule, _)| rule.clone()).collect();
         // A planned move of an exclusive group needs its source, to stop it and to catch up with it.
         let has_source = !self.is_exclusive(group)
-            || !self.reported(group, &self.routes().get(group)?.plane).fails();
+            || !self.reported(group, self.settings.other_plane(to)?).fails();
         let planned = has_source.then_some((Kind::Planned, None));
         let mut ways = planned
             .into_iter()

@@ -101,7 +101,7 @@ fn against_move(
         });
     }
     let mut holds = holds_against(ledger, moved, kind, accepted);
-    if let Some(why) = ledger.maintenance(group) {
+    if let Some(why) = ledger.maintenance_against_move(group) {
         // The advice for this hold is to accept a loss, which ends no maintenance.
         holds.retain(|hold| !matches!(hold, Hold::TargetLacksData(_)));
         against.push(RefusalReason::Database(why));

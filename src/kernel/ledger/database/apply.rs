@@ -5,17 +5,17 @@ use std::sync::Arc;
 
 use biplane_model::{
     Collect as _, DATABASE_TEXT, DatabaseRole, EngineKind, Fork, GroupName, PlaneName, ServiceName,
-    reasons,
+    Stamp, reasons,
 };
 
 use super::kept::is_about_kept;
 use super::members::Claim;
-use super::order::review_order;
+use super::order::{leave_maintenance, review_order};
 use super::state::{DatabaseKey, DatabaseStatus, Logged};
 use crate::lease::limits::MARKS;
 use crate::lease::{
-    DatabaseReport, GroupLease, Holder, RegisteredHolder, RegistrationState, Rejoin, Run,
-    StoreReports, TenureError,
+    DatabaseReport, Fence, GroupLease, Holder, RegisteredHolder, RegistrationState, Rejoin,
+    ReplicationReport, Run, StoreReports, TenureError,
 };
 use crate::ledger::author::shortened;
 use crate::ledger::state::{Entry, Ledger};
@@ -51,6 +51,8 @@ pub(crate) fn configure_databases(ledger: &mut Ledger, new: &Cluster) {
         *state.database = terms.map(|terms| {
             let mut status = Arc::unwrap_or_clone(state.database.take().unwrap_or_default());
             status.promise = status.promise.max(terms.wait());
+            // An agent may have begun under other limits.
+            status.first_bound = None;
             Arc::new(status)
         });
     }
@@ -91,10 +93,12 @@ pub(crate) fn agent_registered(
 ) {
     let active = ledger.tenure(group).and_then(GroupLease::active);
     if let Some((_, epoch)) = active.filter(|(plane, _)| **plane == holder.plane)
-        && ledger.database(group).is_some()
+        && let Some((settings, _)) = ledger.database(group)
     {
-        let keeps = ledger.has(Ruleset::V14);
+        let implied = ReplicationReport::unmeasured(epoch, settings.max_loss);
+        let (keeps, now) = (ledger.has(Ruleset::V14), Stamp { at: ledger.time, wall: ledger.wall });
         change(ledger, entry, group, |status| {
+            status.spell_out_first_bound(&holder.holder, implied, now);
             if keeps {
                 status.keep_for_process(&holder.plane, &holder.holder, epoch);
             }
@@ -112,8 +116,10 @@ pub(crate) fn lease_began(
     entry: &mut Entry,
     group: &GroupName,
     plane: &PlaneName,
+    fence: Option<&Fence>,
 ) {
     if ledger.database(group).is_some() {
+        let first_bound = fence.and_then(|it| ledger.new_first_bound(group, plane, it));
         // After a restore, the log does not know what has run since its guarantee.
         let is_current = ledger.database(group).and_then(|(_, it)| it.measured_in())
             == Some(ledger.generation());
@@ -139,9 +145,12 @@ pub(crate) fn lease_began(
             if may_start {
                 status.replication.iter_mut().for_each(|it| it.report.guarantee = None);
             }
-            status.discard = None;
+            (status.discard, status.first_bound) = (None, first_bound);
         });
         review_order(ledger, entry, group);
+        if fence.is_some_and(|it| it.plane != *plane) {
+            leave_maintenance(ledger, entry, group, plane);
+        }
     }
 }
 
@@ -162,6 +171,7 @@ pub(crate) fn report(
         (report.state.concerns, report.state.obeyed) = (Vec::new(), None);
         report.replication.iter_mut().for_each(|it| it.is_partial = false);
     }
+    report.keeps_first_bound &= ledger.has(Ruleset::V15);
     report.state = report.state.bounded();
     report.marks = report.marks.into_iter().take(MARKS).collect_set();
     for text in report.replication.iter_mut().map(|it| &mut it.history).chain([&mut report.key]) {
@@ -206,6 +216,7 @@ pub(crate) fn report(
         if claims {
             status.claim = Some(Claim { holder: holder.clone(), seq: report.seq });
         }
+        status.review_first_bound(holder, &report, &stores);
         if keeps {
             status.review_kept(holder, &report);
         }

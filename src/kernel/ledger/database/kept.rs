@@ -71,7 +71,7 @@ impl DatabaseStatus {
     /// Keeps the guarantee in force, if there is one. The caller ends it.
     fn keep(&mut self) {
         let given = self.replication.as_ref().filter(|_| self.has_guarantee());
-        if let Some((given, (plane, _))) = given.zip(self.last_primary.as_ref()) {
+        if let Some((given, plane)) = given.zip(self.guaranteeing_plane()) {
             let mut kept =
                 KeptGuarantee { plane: plane.clone(), given: given.clone(), proof: Proof::Unknown };
             self.server(plane).into_iter().for_each(|it| kept.see(it));

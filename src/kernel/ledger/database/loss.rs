@@ -59,6 +59,10 @@ impl Ledger {
             return Some(DataLoss { bound: Some(MaxLoss::None), ..DataLoss::default() });
         }
         let restored = lease.fence_standing().is_some_and(|fence| fence.restored.is_some());
+        if let Some(bound) = self.first_bound(group, store, to).filter(|_| !restored && !is_partial)
+        {
+            return Some(DataLoss { bound: Some(bound), ..DataLoss::default() });
+        }
         let Some(logged) = status.replication.as_ref().filter(|_| !restored && !is_partial) else {
             return Some(DataLoss::default());
         };
@@ -80,7 +84,8 @@ impl Ledger {
                         .is_some_and(|it| it.covers(&replication.history, replication.position))
             })
         });
-        if !follows || !intact {
+        let is_unmeasured = replication.age_ms.is_none() && self.has(Ruleset::V15);
+        if !follows || !intact || is_unmeasured {
             return Some(DataLoss::default());
         }
         // Without a guarantee, the primary may have been writing until its lease ended, and may do
@@ -111,7 +116,7 @@ impl Ledger {
         let Some((settings, status)) = self.database(group) else {
             return self.against_fence_by_hook(group, to, accepted);
         };
-        if let Some(why) = self.maintenance(group) {
+        if let Some(why) = self.maintenance_against_move(group) {
             return Some(why);
         }
         let role = |plane| status.server(plane).map(|server| server.role);
@@ -128,7 +133,8 @@ impl Ledger {
             return None;
         }
         let loss = self.data_loss_with_lag(group, to)?;
-        let guaranteed = guarantee(status, lease).is_some();
+        let guaranteed =
+            guarantee(status, lease).or_else(|| self.first_bound(group, None, to)).is_some();
         let is_close = loss.estimate_ms.is_some_and(|lag| lag <= POLLING_LAG_MS);
         let halted = match role(from) {
             Some(DatabaseRole::Unresponsive | DatabaseRole::Stopped) if !self.has(Ruleset::V14) => {
@@ -259,7 +265,7 @@ fn describe(loss: &DataLoss, to: &PlaneName) -> Reason {
 }
 
 /// Returns the reported state of a further store, or without one, that of the first.
-fn state_of<'a>(
+pub(super) fn state_of<'a>(
     logged: &'a Logged<DatabaseReport>,
     store: Option<&ServiceName>,
 ) -> Option<&'a DatabaseState> {
@@ -267,7 +273,7 @@ fn state_of<'a>(
 }
 
 /// Like `state_of`, for the standby's progress. The limit of the first store is its guarantee instead.
-fn progress_of(
+pub(super) fn progress_of(
     logged: &Logged<ReplicationReport>,
     store: Option<&ServiceName>,
 ) -> Option<StoreProgress> {
@@ -286,13 +292,13 @@ fn is_partial(status: &DatabaseStatus) -> bool {
 }
 
 /// Returns the guarantee in force or, before a fence, the one that the fence will put in force again.
-fn guarantee(status: &DatabaseStatus, lease: &GroupLease) -> Option<MaxLoss> {
+pub(super) fn guarantee(status: &DatabaseStatus, lease: &GroupLease) -> Option<MaxLoss> {
     let kept = status.kept.as_ref().filter(|_| lease.fence_standing().is_none());
     status.replication.as_ref()?.report.guarantee.or_else(|| kept?.expected_bound())
 }
 
 /// Returns whether `target` has every write of a source that has stopped.
-fn has_reached(source: &DatabaseState, target: &DatabaseState) -> bool {
+pub(super) fn has_reached(source: &DatabaseState, target: &DatabaseState) -> bool {
     matches!(target.role, DatabaseRole::Stopped | DatabaseRole::Standby)
         && source.position.is_some_and(|last| target.covers(&source.history, last))
 }

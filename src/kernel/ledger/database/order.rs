@@ -14,7 +14,7 @@ use crate::lease::{DatabaseOrder, OrderKind, OrderWish};
 use crate::ledger::author::shortened;
 use crate::ledger::lease::exclusivity::operation_in_progress;
 use crate::ledger::state::{Entry, Ledger};
-use crate::ledger::{EventKind, RefusalReason};
+use crate::ledger::{EventKind, RefusalReason, Ruleset};
 
 /// Time in which a standby's agent must begin a restart or a rebuild. The order then lapses, so that
 /// an agent that was away does not carry it out days later.
@@ -34,7 +34,18 @@ impl Ledger {
         self.database(group)?.1.order.as_ref()
     }
 
-    /// Describes the maintenance of the group's database, during which no move may begin.
+    /// Describes a maintenance that forbids a move. From ruleset 15 on, a lost primary may be left. One that is
+    /// left to its administrator passes its checks for as long as its agent answers.
+    pub(crate) fn maintenance_against_move(&self, group: &GroupName) -> Option<Reason> {
+        let why = self.maintenance(group)?;
+        let lease = self.tenure(group)?;
+        let last =
+            lease.active().map(|(plane, _)| plane).or_else(|| Some(&lease.fence_standing()?.plane));
+        let is_lost = last.is_some_and(|it| self.is_database_down(group, it));
+        (!is_lost || !self.has(Ruleset::V15)).then_some(why)
+    }
+
+    /// Describes the maintenance of the group's database.
     pub fn maintenance(&self, group: &GroupName) -> Option<Reason> {
         let (settings, status) = self.database(group)?;
         let GivenOrder { order, by, reason, until } = status.order.as_ref()?;
@@ -167,6 +178,28 @@ pub(super) fn review_order(ledger: &mut Ledger, entry: &mut Entry, group: &Group
     {
         end_order(ledger, entry, group, Ending::Done);
     }
+}
+
+/// Ends the maintenance of a standby that has got the lease, because its agent would not promote it.
+pub(super) fn leave_maintenance(
+    ledger: &mut Ledger,
+    entry: &mut Entry,
+    group: &GroupName,
+    plane: &PlaneName,
+) {
+    let Some(GivenOrder { order, .. }) = ledger.database_order(group) else { return };
+    if !ledger.has(Ruleset::V15) || order.kind != OrderKind::Maintenance || !order.is_for(plane) {
+        return;
+    }
+    if order.plane.is_some() {
+        return end_order(ledger, entry, group, Ending::By("the move"));
+    }
+    let other = ledger.settings.other_plane(plane).cloned();
+    change(ledger, entry, group, |status| {
+        if let Some(given) = &mut status.order {
+            given.order.plane = other;
+        }
+    });
 }
 
 pub(crate) fn expire_orders(ledger: &mut Ledger, entry: &mut Entry) {

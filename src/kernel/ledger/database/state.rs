@@ -10,6 +10,7 @@ use biplane_model::{
 use serde::{Deserialize, Serialize};
 
 use super::files::AskedFiles;
+use super::first_bound::FirstBound;
 use super::kept::KeptGuarantee;
 use super::members::Claim;
 use super::order::GivenOrder;
@@ -69,6 +70,9 @@ pub struct DatabaseStatus {
     /// The last guarantee, from a start of either server until one runs as the primary. Since ruleset 14.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub kept: Option<KeptGuarantee>,
+    /// The bound of a lease whose standby does not follow yet. Since ruleset 15.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub(super) first_bound: Option<FirstBound>,
     /// Whether the last primary has stopped while it had the lease. Since ruleset 14.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub has_crashed: bool,
@@ -127,6 +131,7 @@ impl Ledger {
             drill: drill.map(|it| it.id.to_string()),
             order: status.order.as_ref().map(|it| it.order.clone()),
             kept: status.kept.as_ref().and_then(KeptGuarantee::bound),
+            has_first_bound: status.first_bound.is_some(),
             promotions: status.promotions.clone(),
             catch_up: self.catching_up(group),
             others: settings.others.clone(),

@@ -63,7 +63,8 @@ impl Ledger {
         // The stores have taken over, and the source follows them, but the application has not started.
         let can_hand_back = self.starting_processes(switchover).is_some()
             && status.last_primary.as_ref().is_some_and(|(last, _)| last == to)
-            && status.has_guarantee();
+            && status.has_guarantee()
+            && status.first_bound.is_none();
         self.has(Ruleset::V13)
             && awaits_target
             && (was_never_promoted(status, to, from) || hangs || can_hand_back)
@@ -85,10 +86,16 @@ impl Ledger {
         if status.has_crashed {
             return Some(reasons::database_has_crashed(&settings.name, from));
         }
-        let is_down =
-            self.verdict(&settings.name, self.settings.plane_index(from)?, Evidence::Reports)
-                == Verdict::Down;
-        is_down.then(|| reasons::return_target_down(from, &self.reported(group, from).reason()))
+        self.is_database_down(group, from)
+            .then(|| reasons::return_target_down(from, &self.reported(group, from).reason()))
+    }
+
+    /// Returns whether observers report the database's own service as down on `plane`.
+    pub(crate) fn is_database_down(&self, group: &GroupName, plane: &PlaneName) -> bool {
+        let found = self.database(group).zip(self.settings.plane_index(plane));
+        found.is_some_and(|((settings, _), plane)| {
+            self.verdict(&settings.name, plane, Evidence::Reports) == Verdict::Down
+        })
     }
 
     /// Returns whether a switchover has taken the lease back from its target.

@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 
-use biplane_model::{GroupName, Reason, reasons};
+use biplane_model::{GroupName, Reason, reasons, whole_ms};
 
 use crate::lease::{ApplicationEntry, ProcessState};
 use crate::ledger::{Ledger, Ruleset};
@@ -14,6 +14,11 @@ impl Ledger {
         Some(ApplicationEntry {
             public_name: self.settings.group(group).and_then(|it| it.public_name.clone()),
             last: lease.application.last.clone(),
+            start_ms: self
+                .settings
+                .group(group)
+                .and_then(|it| it.exclusive)
+                .map(|it| whole_ms(it.start)),
         })
     }
 

@@ -320,7 +320,7 @@ pub(crate) fn open_plane(
         let back = lease.fence_standing().filter(|fence| fence.plane == *plane);
         epoch = back.map_or(epoch, |fence| fence.epoch);
     }
-    let fenced = lease.fence_standing().map(|fence| fence.plane.clone());
+    let fenced = lease.fence_standing().cloned();
     let silent = unconfirmed_agents(lease, proof);
     change_lease(&mut ledger.leases, entry, group, |lease| {
         lease.fence_done(fence, proof)?;
@@ -330,7 +330,7 @@ pub(crate) fn open_plane(
     })?;
     ledger.routing.revise(entry.index);
     close_certifications(ledger, entry, group);
-    lease_began(ledger, entry, group, plane);
+    lease_began(ledger, entry, group, plane, fenced.as_ref());
     let how = match proof {
         Proof::Waited => reasons::leases_expired(),
         Proof::Accounted => reasons::holders_accounted_for(),
@@ -342,7 +342,7 @@ pub(crate) fn open_plane(
     });
 
     if let Some(fenced) = fenced {
-        note_silent(ledger, group, &fenced, silent);
+        note_silent(ledger, group, &fenced.plane, silent);
     }
     let text = reasons::plane_activated(&plane, &group, &epoch, &how, &never);
     ledger.emit(entry, EventKind::Lease, Some(group.clone()), text);

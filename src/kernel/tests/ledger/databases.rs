@@ -56,6 +56,7 @@ fn server(at: &str, role: DatabaseRole, position: u64) -> DatabaseReport {
         replication: None,
         key: format!("key-{at}"),
         marks: BTreeSet::new(),
+        keeps_first_bound: false,
     }
 }
 

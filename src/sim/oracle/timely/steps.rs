@@ -214,7 +214,7 @@ impl Subject<'_> {
         let database = self.review.database.zip(self.ledger.database(self.name));
         let Some((database, (settings, status))) = database else { return };
         let is_forked = database.servers[1 - self.active].role == DatabaseRole::Forked;
-        if status.replication.as_ref().is_none_or(|it| it.report.guarantee.is_none())
+        if !status.is_protected()
             && (!is_forked || settings.rejoin == Rejoin::Auto)
             && self.review.writers.acts(self.name, self.active)
             && !self.troubles.any(|_| true)

@@ -132,6 +132,10 @@ impl Holders {
             .as_ref()
             .zip(entry)
             .map(|(it, entry)| it.join(plane, (&entry.name, &mut state), env.now));
+        let standby = it.database.servers[1 - plane].state(env.now);
+        let confirmed =
+            standby.position.filter(|_| standby.streaming && standby.history == state.history);
+        let local = LocalFacts { confirmed, ..LocalFacts::default() };
         let drill = entry.and_then(|entry| entry.drill.clone());
         let epoch =
             it.database.servers[plane].epoch.filter(|_| state.role == DatabaseRole::Primary);
@@ -144,12 +148,8 @@ impl Holders {
             let marked = AgentInput::Marked { group: group.clone(), marks };
             self.deliver_to_agent(env, gateways, plane, life, marked);
         }
-        let read = match stores {
-            Some(stores) => {
-                AgentInput::ServerRead { group, state, local: LocalFacts::default(), stores }
-            }
-            None => AgentInput::StateRead { group, state },
-        };
+        let read =
+            AgentInput::ServerRead { group, state, local, stores: stores.unwrap_or_default() };
         self.deliver_to_agent(env, gateways, plane, life, read);
     }
 }

@@ -1,5 +1,6 @@
 //! Tests of one agent with a scripted database server, standby and log.
 
+mod bounds;
 mod duties;
 mod processes;
 mod tending;
@@ -41,6 +42,7 @@ impl Host {
     fn new(active: &str, role: DatabaseRole, max_loss: MaxLoss) -> Self {
         let database = DatabaseEntry {
             kept: None,
+            has_first_bound: false,
             promotions: None,
             catch_up: None,
             others: BTreeMap::new(),
@@ -531,14 +533,15 @@ fn concern_about_loss_withdraws_the_guarantee_until_it_is_gone() {
 fn primary_in_maintenance_stays_stopped_until_the_end_and_still_needs_its_lease() {
     let mut host = Host::primary(MaxLoss::None);
     maintain(&mut host, Some("east"));
-    assert_eq!((host.guarantee(), host.server.synchronous), (None, false));
-    host.ran.clear();
-    host.server.role = DatabaseRole::Stopped;
+    assert_eq!((host.guarantee(), host.server.synchronous), (Some(MaxLoss::None), true));
+    (host.server.role, host.server.synchronous) = (DatabaseRole::Stopped, false);
     host.pass(40_000);
+    assert_eq!(host.guarantee(), None);
     host.server.role = DatabaseRole::Primary;
     host.pass(2_000);
-    assert_eq!(host.ran, []);
+    assert_eq!(host.ran, [HookKind::Asynchronous, HookKind::Synchronous]);
     host.server.role = DatabaseRole::Stopped;
+    host.pass(1_000);
     maintain(&mut host, None);
     host.pass(3_000);
     assert_eq!((host.writes(), host.guarantee()), (true, Some(MaxLoss::None)));

@@ -142,7 +142,7 @@ fn unregistered_agent_reports_its_primary_without_a_guarantee() {
 fn primary_that_hangs_on_its_disk_is_stopped_and_keeps_its_guarantee() {
     for is_disk_stuck in [false, true] {
         let mut host = Host::primary(FIVE_SECONDS);
-        (host.server.role, host.local.is_disk_stuck) = (DatabaseRole::Unresponsive, is_disk_stuck);
+        (host.replicates, host.local.is_disk_stuck) = (false, is_disk_stuck);
         host.pass(9_000);
         assert_eq!(
             (host.guarantee().is_some(), host.ran == [HookKind::Fence]),

@@ -1,0 +1,73 @@
+//! Only a primary that is seen to write ahead of its standby withdraws its guarantee.
+
+use super::*;
+
+const TEN_SECONDS: MaxLoss = MaxLoss::AtMost(ms(10_000));
+
+/// Returns a standby that has just been promoted under a lease with a bound, and has nobody to follow it.
+fn promoted() -> Host {
+    let mut host = Host::new("west", DatabaseRole::Standby, TEN_SECONDS);
+    (host.replicates, host.received) = (false, 0);
+    host.entry.database.as_mut().unwrap().has_first_bound = true;
+    host.activate();
+    host.pass(500);
+    assert!(host.writes());
+    host
+}
+
+#[test]
+fn primary_that_hangs_keeps_its_guarantee_and_is_stopped_in_time() {
+    let mut host = Host::primary(TEN_SECONDS);
+    host.server.role = DatabaseRole::Unresponsive;
+    host.pass(8_000);
+    assert_eq!((host.guarantee(), &host.ran[..]), (Some(TEN_SECONDS), &[][..]));
+    host.pass(2_000);
+    assert_eq!((host.guarantee(), &host.ran[..]), (Some(TEN_SECONDS), &[HookKind::Fence][..]));
+}
+
+#[test]
+fn primary_that_cannot_be_read_but_works_is_not_stopped() {
+    for role in [DatabaseRole::Unresponsive, DatabaseRole::Unknown] {
+        let mut host = Host::primary(TEN_SECONDS);
+        host.server.role = role;
+        for _ in 0..40 {
+            // A busy server writes. One that refuses its agent's password may be idle.
+            let writes = u64::from(role == DatabaseRole::Unresponsive);
+            host.server.position = host.server.position.map(|it| it + writes);
+            host.pass(300);
+        }
+        assert_eq!((host.guarantee(), &host.ran[..]), (None, &[][..]), "{role}");
+    }
+}
+
+#[test]
+fn standby_that_confirms_to_the_primary_keeps_the_guarantee_without_its_agent() {
+    let mut host = Host::primary(TEN_SECONDS);
+    host.peer_answers = false;
+    for _ in 0..200 {
+        host.local.confirmed = host.server.position;
+        host.pass(200);
+        assert_eq!(host.guarantee(), Some(TEN_SECONDS));
+    }
+    assert!(host.logged.as_ref().unwrap().state.concern(ConcernKind::Warning).is_some());
+    host.pass(6_000);
+    assert_eq!((host.writes(), host.guarantee()), (true, None));
+}
+
+#[test]
+fn new_primary_goes_on_alone_once_its_withdrawal_is_logged() {
+    let mut host = promoted();
+    assert_eq!(host.guarantee(), Some(TEN_SECONDS));
+    host.pass(20_000);
+    assert_eq!((host.writes(), host.guarantee()), (true, None));
+}
+
+#[test]
+fn new_primary_stops_within_max_loss_if_its_withdrawal_is_not_logged() {
+    let mut host = promoted();
+    host.log_accepts = false;
+    host.pass(7_000);
+    assert!(host.writes());
+    host.pass(2_000);
+    assert!(!host.writes());
+}

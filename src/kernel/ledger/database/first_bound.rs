@@ -1,0 +1,174 @@
+//! The bound that a lease carries from its first write until its standby follows. Since ruleset 15.
+//!
+//! The other plane has all that the new primary begins with, and that primary's agent stops it within `max_loss`
+//! unless the log has recorded a withdrawal. So the other plane can take over again without a person.
+
+use std::collections::BTreeMap;
+
+use biplane_model::{
+    DatabaseRole, DatabaseState, GroupName, MaxLoss, PlaneName, ServiceName, Stamp,
+};
+use serde::{Deserialize, Serialize};
+
+use super::kept::is_about_kept;
+use super::loss::{guarantee, has_reached, progress_of, state_of};
+use super::state::{DatabaseStatus, Logged};
+use crate::lease::{DatabaseReport, Fence, Guarantor, Holder, ReplicationReport, StoreReports};
+use crate::ledger::{Ledger, Ruleset};
+
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub(super) struct FirstBound {
+    plane: PlaneName,
+    /// The only process that is known to keep it.
+    holder: Holder,
+    /// Whether that process has yet to report on its guarantee. Afterwards, its reports say whether it holds.
+    is_implied: bool,
+    /// What the plane began with, in the first store and in each further one.
+    first: DatabaseState,
+    others: BTreeMap<ServiceName, DatabaseState>,
+}
+
+impl DatabaseStatus {
+    /// Returns whether a primary has given a guarantee, and its standby has followed it.
+    pub fn is_protected(&self) -> bool {
+        self.first_bound.is_none()
+            && self
+                .replication
+                .as_ref()
+                .is_some_and(|it| it.report.guarantee.is_some() && it.report.age_ms.is_some())
+    }
+
+    /// Returns the plane whose agent has given the guarantee in force.
+    pub(super) fn guaranteeing_plane(&self) -> Option<&PlaneName> {
+        let new = self.first_bound.as_ref().map(|it| &it.plane);
+        new.or_else(|| Some(&self.last_primary.as_ref()?.0))
+    }
+
+    /// Records an implied bound as its agent's guarantee, if `holder` is a new process. The log then keeps it like any other.
+    pub(super) fn spell_out_first_bound(
+        &mut self,
+        holder: &Holder,
+        report: ReplicationReport,
+        now: Stamp,
+    ) {
+        let Some(bound) =
+            self.first_bound.as_mut().filter(|it| it.is_implied && it.holder != *holder)
+        else {
+            return;
+        };
+        bound.is_implied = false;
+        let holder = bound.holder.clone();
+        self.replication = Some(Logged {
+            report,
+            holder,
+            at: now.at,
+            wall: now.wall,
+            stores: StoreReports::new(),
+        });
+    }
+
+    /// Ends the bound once the standby follows, or a server runs without it.
+    pub(super) fn review_first_bound(
+        &mut self,
+        holder: &Holder,
+        report: &DatabaseReport,
+        stores: &StoreReports,
+    ) {
+        let (Some(bound), Some(replication)) = (&mut self.first_bound, &report.replication) else {
+            return;
+        };
+        let is_given = replication.guarantee.is_some();
+        bound.is_implied &= is_given && is_about_kept(report);
+        let is_followed = replication.age_ms.is_some()
+            && stores.values().filter_map(|it| it.progress.as_ref()).all(|it| it.age_ms.is_some());
+        // Another process cannot know when the first write was.
+        let is_inherited = bound.holder != *holder && !is_about_kept(report);
+        // A stopped server may yet be vouched for.
+        if is_followed || is_inherited || (!is_given && report.state.role != DatabaseRole::Stopped)
+        {
+            self.first_bound = None;
+        }
+    }
+}
+
+impl Ledger {
+    /// Returns the bound of the lease that `plane` gets at the end of `fence`, if it can have one.
+    pub(super) fn new_first_bound(
+        &self,
+        group: &GroupName,
+        plane: &PlaneName,
+        fence: &Fence,
+    ) -> Option<FirstBound> {
+        let ((settings, status), lease) = self.database(group).zip(self.tenure(group))?;
+        let (own, other) = (status.servers.get(plane)?, self.settings.other_plane(plane)?);
+        let (last, history) = status.last_primary.as_ref()?;
+        let is_copy = last == other && own.report.state.history == *history;
+        let other_has_all = |store| {
+            let Some(own) = state_of(own, store) else { return false };
+            let other = status.servers.get(other).and_then(|it| state_of(it, store));
+            (is_copy && own.role == DatabaseRole::Standby)
+                || other.is_some_and(|it| has_reached(own, it))
+        };
+        let is_possible = self.has(Ruleset::V15)
+            && fence.restored.is_none()
+            && own.report.keeps_first_bound
+            && own.report.fence == Some(fence.index)
+            && !self.has_members(group)
+            && settings
+                .stores()
+                .all(|(_, it)| Guarantor::can_begin_with(it.max_loss, lease.terms()))
+            && [None].into_iter().chain(settings.others.keys().map(Some)).all(other_has_all);
+        if !is_possible {
+            return None;
+        }
+        let place = |it: &DatabaseState| DatabaseState {
+            history: it.history.clone(),
+            position: it.position,
+            ..DatabaseState::of_role(it.role)
+        };
+        Some(FirstBound {
+            plane: plane.clone(),
+            holder: own.holder.clone(),
+            is_implied: true,
+            first: place(&own.report.state),
+            others: settings
+                .others
+                .keys()
+                .filter_map(|it| Some((it.clone(), place(own.store(it)?))))
+                .collect(),
+        })
+    }
+
+    /// Returns the most that a store loses if `to` takes over from a new primary that has failed.
+    pub(super) fn first_bound(
+        &self,
+        group: &GroupName,
+        store: Option<&ServiceName>,
+        to: &PlaneName,
+    ) -> Option<MaxLoss> {
+        let ((settings, status), lease) = self.database(group).zip(self.tenure(group))?;
+        let bound = status.first_bound.as_ref().filter(|it| it.plane != *to)?;
+        let target = status.servers.get(to)?;
+        // A move that nothing calls for waits until the standby follows.
+        let is_due = match lease.fence_standing() {
+            Some(fence) => target.report.fence == Some(fence.index),
+            None => self.reported(group, &bound.plane).fails(),
+        };
+        let measured = status.replication.as_ref();
+        let progress = measured.and_then(|it| progress_of(it, store)).filter(|_| !bound.is_implied);
+        let is_given = bound.is_implied
+            || (guarantee(status, lease).is_some()
+                && progress.as_ref().is_none_or(|it| it.age_ms.is_none()));
+        let (began, state) = (
+            store.map_or(Some(&bound.first), |it| bound.others.get(it))?,
+            state_of(target, store)?,
+        );
+        let follows = state.role == DatabaseRole::Standby
+            && progress
+                .is_some_and(|it| it.history != began.history && state.covers(&it.history, 0));
+        if !is_due || !is_given || !(follows || has_reached(began, state)) {
+            return None;
+        }
+        store.map_or(Some(settings.max_loss), |it| Some(settings.others.get(it)?.max_loss))
+    }
+}
