@@ -51,11 +51,14 @@ impl MemoryLimit {
         let unified = lowest(&cgroup(""), &["memory.max", "memory.high"]);
         let separate = lowest(&cgroup("memory"), &["memory.limit_in_bytes"]);
         // The other half is for what the estimates miss, and for the allocator's free pages.
-        let caps = [unified, separate, own_limit].into_iter().flatten();
-        let halves = caps.map(|cap| cap.saturating_sub(limits::MEMORY_AT_REST).max(cap / 2) / 2);
+        let half = |cap: u64| cap.saturating_sub(limits::MEMORY_AT_REST).max(cap / 2) / 2;
+        let of_cgroup = [unified, separate].into_iter().flatten().map(half);
+        // A limit of the process counts addresses, so also the parts of pages that were never used.
+        let of_process = own_limit.map(|cap| half(cap) / 2);
         // The application often runs on the same host.
         let of_host = figure_in(&root.join("proc/meminfo"), "MemTotal:").map(|kib| kib * 1024 / 4);
-        let budget = halves.chain(of_host).min().and_then(|it| usize::try_from(it).ok());
+        let budget = of_cgroup.chain(of_process).chain(of_host).min();
+        let budget = budget.and_then(|it| usize::try_from(it).ok());
         let statistics = unified.map(|_| cgroup("").join("memory.stat"));
         Self { statistics, ..Self::of_bytes(budget.unwrap_or(limits::MEMORY_IF_UNKNOWN)) }
     }
@@ -90,7 +93,7 @@ mod tests {
     #[test]
     fn budget_follows_the_lowest_limit() {
         assert_eq!(limit(&[], None), (1024, None));
-        assert_eq!(limit(&[], Some(512 * MIB)), (240, None));
+        assert_eq!(limit(&[], Some(512 * MIB)), (120, None));
         let unified = [
             ("proc/self/cgroup", "0::/system.slice/gateway.service\n"),
             ("sys/fs/cgroup/system.slice/memory.high", "268435456\n"),

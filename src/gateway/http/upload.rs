@@ -87,7 +87,7 @@ impl State {
         if frame.as_ref().is_none_or(Frame::is_trailers) || body.is_end_stream() {
             self.unread = None;
         }
-        Poll::Ready(frame.map(Ok))
+        Poll::Ready(frame.map(|it| Ok(it.map_data(|bytes| self.buffers.queue(bytes)))))
     }
 }
 

@@ -21,6 +21,7 @@ import standby
 from browsers import Browsers
 from deployment import GROUPS, Deployment
 from faults import FAULTS, power_loss
+from hosts import ROUND_TRIP_MS
 from judge import Strike
 from pyharness import namespaces, sites
 from pyharness.steps import binary_or_build, exit_unless_installed, require, run_script, until
@@ -105,7 +106,8 @@ SCENARIOS = {"approval": approval, "placement": placement}
 def run_deployment(options):
     directory, passed = namespaces.directory_in_memory("production"), False
     try:
-        with Deployment(directory, options.binary) as deployment:
+        # A flood sends more than the process can carry that delays packets.
+        with Deployment(directory, options.binary, 0 if options.part == "flood" else ROUND_TRIP_MS) as deployment:
             try:
                 if options.names[:1] == ["long"]:
                     deployment.certificate_seconds = long_run.CERTIFICATE_SECONDS
