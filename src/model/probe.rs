@@ -149,6 +149,11 @@ impl ProbeFault {
         text.starts_with(Self::WRONG_ANSWER)
     }
 
+    /// Returns whether an HTTP server has answered with this unexpected status.
+    pub fn has_status(&self, status: u16) -> bool {
+        matches!(self, Self::WrongAnswer(what) if what.starts_with(&format!("status {status}")))
+    }
+
     /// Returns whether `text` is the `Display` output of a [`Self::NotProbed`].
     pub fn is_not_probed(text: &str) -> bool {
         text.starts_with(Self::NOT_PROBED)

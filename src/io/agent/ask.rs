@@ -58,6 +58,9 @@ pub struct Ready {
     /// The reason why the service is not ready.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub why: Option<String>,
+    /// Whether that is the agent's verdict on an application, which the status 500 tells observers.
+    #[serde(skip)]
+    pub is_verdict: bool,
 }
 
 /// The response to `GET /status`.
@@ -228,6 +231,9 @@ fn answer(asked: &dyn AgentStatusSource, request: &Request<Incoming>) -> Respons
     }
     if let Some(name) = path.strip_prefix("/ready/") {
         let known = of(name).and_then(|group| asked.ready(&group));
+        if let Some(verdict) = known.as_ref().filter(|it| it.is_verdict) {
+            return json(StatusCode::INTERNAL_SERVER_ERROR, verdict);
+        }
         return answer_of(known, |ready| ready.ready);
     }
     match path {

@@ -191,6 +191,7 @@ impl AgentStatusSource for FixedStatus {
             plane: PlaneName::new("east").expect("a name"),
             ready,
             why: (!ready).then(|| "its check fails".to_owned()),
+            is_verdict: false,
         })
     }
 

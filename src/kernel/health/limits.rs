@@ -63,3 +63,6 @@ pub const BODY_BYTES: usize = 64 * 1024;
 /// check waits out a restart, during which the agent refuses connections. An agent that is silent
 /// beside an open port is on a host that hangs, and is given up after about five seconds.
 pub(super) const TIMEOUT_WEIGHT: u32 = 5;
+
+/// The number of failures that the slow check of a database counts for an agent's verdict. Three make it down.
+pub(super) const VERDICT_WEIGHT: u32 = 17;

@@ -198,7 +198,14 @@ impl Target {
             self.in_flight = None;
         }
         self.samples.add(&result);
-        let is_weighty = spec.weighs_timeouts && result.outcome == Err(ProbeFault::TimedOut);
+        let weight = match &result.outcome {
+            Err(ProbeFault::TimedOut) if spec.weighs_timeouts => super::limits::TIMEOUT_WEIGHT,
+            // The agent has had patience with its application, and says so by this status.
+            Err(fault) if spec.weighs_timeouts && fault.has_status(500) => {
+                super::limits::VERDICT_WEIGHT
+            }
+            _ => 1,
+        };
         let passed = match result.outcome {
             Err(fault @ ProbeFault::NotProbed(_)) => return self.record_not_run(now, fault),
             Err(fault) => {
@@ -212,7 +219,7 @@ impl Target {
                 true
             }
         };
-        for _ in 0..if is_weighty { super::limits::TIMEOUT_WEIGHT } else { 1 } {
+        for _ in 0..weight {
             self.results.on(passed);
         }
         self.passed = Some(passed);

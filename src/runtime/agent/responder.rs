@@ -92,10 +92,10 @@ impl AgentStatusSource for AgentResponder {
     }
 
     fn ready(&self, group: &GroupName) -> Option<Ready> {
-        let (ready, acts) = {
+        let (ready, acts, is_broken) = {
             let machine = locked(&self.machine);
             let acts = machine.right(group, Clock.now()).is_some();
-            (machine.readiness(group, Clock.now())?, acts)
+            (machine.readiness(group, Clock.now())?, acts, machine.has_broken_application(group))
         };
         // Report a missing hook program while this agent is on standby. Otherwise it would be
         // noticed only during a switchover, after the other plane has stopped the service.
@@ -112,7 +112,13 @@ impl AgentStatusSource for AgentResponder {
         let why = why.or_else(|| self.group(group)?.database.as_ref()?.why_unwritable());
         let group = group.clone();
         let plane = self.plane.clone();
-        Some(Ready { group, plane, ready: why.is_none(), why })
+        Some(Ready {
+            group,
+            plane,
+            ready: why.is_none(),
+            is_verdict: is_broken && why.is_some(),
+            why,
+        })
     }
 
     fn all(&self) -> Vec<MayAct> {

@@ -29,8 +29,13 @@ use super::files::{LogSettings, read_controllers, read_log};
 use super::hosts::read_secret_hosts;
 use super::packet_filter::{read_kernel_gate, read_nft};
 
-/// The rule for units, unless the file has its own. It outlasts the start of an application that was restarted.
-const UNITS_CHECK: CheckRule = CheckRule { every: Duration::from_secs(5), stops: false, fall: 4 };
+/// The rule for units, unless the file has its own: ten seconds of failures, in which a slow page does not count as one.
+const UNITS_CHECK: CheckRule = CheckRule {
+    every: Duration::from_secs(1),
+    limit: Duration::from_secs(5),
+    stops: false,
+    fall: 10,
+};
 
 /// The settings in `agent.toml`.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -282,13 +287,23 @@ fn read_watchdog(file: &Path, top: &Section<'_>) -> Option<(PathBuf, Duration)> 
 fn read_check(section: &Section<'_>) -> (Vec<String>, Option<CheckRule>) {
     let check = program(section, "check");
     let has_units = section.has("units");
-    let usual = has_units.then_some(UNITS_CHECK.every).or(limits::AGENT_CHECK_INTERVAL.default);
+    // A count of a few failures would outlast no restart at the short interval.
+    let of_units =
+        if section.has("check_failures") { UNITS_CHECK.limit } else { UNITS_CHECK.every };
+    let usual = has_units.then_some(of_units).or(limits::AGENT_CHECK_INTERVAL.default);
     let every = section.time(
         "check_interval",
         &limits::TimeLimit { default: usual, ..limits::AGENT_CHECK_INTERVAL },
     );
     let stops = section.choice("on_check_failure", &[("tell", false), ("stop", true)]);
-    let usual = has_units.then_some(UNITS_CHECK.fall.into()).or(limits::CHECK_FAILURES.default);
+    let limit = if has_units { every.max(UNITS_CHECK.limit) } else { every };
+    let patience =
+        (UNITS_CHECK.every * UNITS_CHECK.fall).as_millis().div_ceil(every.as_millis().max(1));
+    let usual = u64::try_from(patience)
+        .ok()
+        .filter(|_| has_units)
+        .map(|it| it.max(2))
+        .or(limits::CHECK_FAILURES.default);
     let fall = section.number(
         "check_failures",
         &limits::NumberLimit { default: usual, ..limits::CHECK_FAILURES },
@@ -307,7 +322,7 @@ fn read_check(section: &Section<'_>) -> (Vec<String>, Option<CheckRule>) {
         }
         return (check, None);
     }
-    (check, Some(CheckRule { every, stops, fall }))
+    (check, Some(CheckRule { every, limit, stops, fall }))
 }
 
 fn read_groups(
@@ -432,7 +447,12 @@ mod tests {
         .expect("it is whole");
         assert_eq!(all.kill_hooks_by, KillHooksBy::Cgroup);
         assert_eq!(all.watchdog, Some((PathBuf::from("/dev/watchdog0"), Duration::from_secs(7))));
-        let rule = CheckRule { every: Duration::from_secs(10), stops: true, fall: 3 };
+        let rule = CheckRule {
+            every: Duration::from_secs(10),
+            limit: Duration::from_secs(10),
+            stops: true,
+            fall: 3,
+        };
         assert_eq!(all.groups.values().next().and_then(|hooks| hooks.check_rule), Some(rule));
         for (top, group, expected) in [
             ("watchdog = \"/dev/watchdog0\"", "", "the timeout of the device"),

@@ -147,7 +147,12 @@ impl Holders {
         );
         // Do not stop an unhealthy service. That is local to the agent, and tests nothing in the
         // cluster.
-        let rule = CheckRule { every: SERVICE_CHECK_INTERVAL, stops: false, fall: 1 };
+        let rule = CheckRule {
+            every: SERVICE_CHECK_INTERVAL,
+            limit: SERVICE_CHECK_INTERVAL,
+            stops: false,
+            fall: 1,
+        };
         let agents = agent.groups().filter(|_| gateway_of(which).is_none());
         let agents = agents.filter(|group| !with_database.contains(*group));
         let checks = agents.map(|group| (group.clone(), rule)).collect();

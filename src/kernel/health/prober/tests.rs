@@ -210,8 +210,14 @@ fn outage_is_suspected_and_reported_after_fall_fast_probes() {
 }
 
 #[test]
-fn silent_agent_of_a_database_is_down_sooner_than_one_that_restarts() {
-    for (fault, is_down) in [(ProbeFault::TimedOut, true), (ProbeFault::Refused, false)] {
+fn agent_of_a_database_is_down_sooner_if_it_is_silent_or_has_a_verdict() {
+    let status = |code| ProbeFault::WrongAnswer(format!("status {code}, not 200"));
+    for (fault, is_down) in [
+        (ProbeFault::TimedOut, true),
+        (ProbeFault::Refused, false),
+        (status(500), true),
+        (status(503), false),
+    ] {
         let lasting = [(CheckName::LASTING, Check { fall: 50, ..check("agent") })];
         let mut world = World::new(&[("db", service(&lasting, Require::Sufficient(1)))]);
         world.run(ms(5_000));

@@ -49,9 +49,10 @@ named! {
 /// The settings of the `check` hook.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct CheckRule {
-    /// Time between the starts of two checks. A check that takes longer is killed and counts as
-    /// failed.
+    /// Time between the starts of two checks.
     pub every: Duration,
+    /// A check that takes longer is killed and counts as failed, once for each `every` that it has taken.
+    pub limit: Duration,
     /// Whether a failed check stops the service. Otherwise the failure is only reported.
     pub stops: bool,
     /// The number of checks in a row that must fail before the failure counts.

@@ -23,6 +23,9 @@ use crate::lease::AGENT_STARTS;
 use crate::lease::held_lease::{HeldLease, HolderAction, Phase};
 use crate::lease::renewal::Unwell;
 
+/// Least time between a slow check and the next.
+const GAP_BETWEEN_CHECKS: Duration = Duration::from_millis(100);
+
 #[derive(Clone, Debug, Serialize, Deserialize)]
 pub(super) struct AgentGroup {
     pub(super) hold: HeldLease,
@@ -305,7 +308,7 @@ impl AgentGroup {
                 (self.check_failures, self.is_well) = (0, self.is_well.filter(|it| *it));
                 return;
             }
-            self.run(group, (HookKind::Check, Some(epoch)), "it acts", self.check_at, out);
+            self.run(group, (HookKind::Check, Some(epoch)), "it acts", now + rule.limit, out);
         }
     }
 
@@ -396,7 +399,7 @@ impl AgentGroup {
                 if let Phase::Acting { epoch } = self.hold.phase()
                     && !self.has_order_to_stop()
                 {
-                    self.on_check_result(epoch, well);
+                    self.on_check_result(epoch, well, now);
                 }
             }
             // The graceful stop failed, so use `fence` next.
@@ -428,8 +431,16 @@ impl AgentGroup {
 
     /// Records the result of a `check` hook. Only changes are reported, because the controllers
     /// assume that a running service is healthy.
-    fn on_check_result(&mut self, epoch: Epoch, well: bool) {
-        self.check_failures = if well { 0 } else { self.check_failures.saturating_add(1) };
+    fn on_check_result(&mut self, epoch: Epoch, well: bool, now: Moment) {
+        let mut failures = 1;
+        if let Some(CheckRule { every, limit, .. }) = self.check.filter(|it| it.limit > it.every) {
+            // A host that was paused has not seen its application fail meanwhile.
+            let took = (every + now.since(self.check_at)).min(limit);
+            failures = u32::try_from(took.as_millis() / every.as_millis().max(1)).unwrap_or(1);
+            // A change of the commit mode needs a gap between slow checks, and may be what they wait for.
+            self.check_at = self.check_at.max(now + GAP_BETWEEN_CHECKS);
+        }
+        self.check_failures = if well { 0 } else { self.check_failures.saturating_add(failures) };
         if !well && self.check.is_some_and(|rule| self.check_failures < rule.fall) {
             return;
         }

@@ -19,6 +19,14 @@ impl Agent {
         let held = self.groups.get(group)?;
         Some(held.why_not_ready(&self.plane, now).map_or(Ok(()), Err))
     }
+
+    /// Returns whether the application beside a store has failed its check for all of this agent's patience.
+    /// Observers then need none of their own.
+    pub fn has_broken_application(&self, group: &GroupName) -> bool {
+        self.groups.get(group).is_some_and(|it| {
+            it.server.is_some() && it.processes.is_some() && it.is_well == Some(false)
+        })
+    }
 }
 
 impl AgentGroup {

@@ -21,7 +21,12 @@ const STOP_TIME: Micros = 500 * MS;
 const FAILS_AFTER: Micros = SECOND;
 const LIMITS: ProcessLimits =
     ProcessLimits { start: APPLICATION_START, stop: Duration::from_secs(10) };
-const CHECK: CheckRule = CheckRule { every: Duration::from_secs(1), stops: false, fall: 3 };
+const CHECK: CheckRule = CheckRule {
+    every: Duration::from_secs(1),
+    limit: Duration::from_secs(1),
+    stops: false,
+    fall: 3,
+};
 
 /// The units on one host. Each fault has the time at which it ends.
 #[derive(Clone, Debug, Default)]

@@ -5,7 +5,9 @@ use crate::lease::Renewal;
 
 fn checks(stops: bool) -> impl FnOnce(Agent) -> Agent {
     move |agent| {
-        agent.with_checks([(shop(), CheckRule { every: ms(1_000), stops, fall: 1 })].into())
+        agent.with_checks(
+            [(shop(), CheckRule { every: ms(1_000), limit: ms(1_000), stops, fall: 1 })].into(),
+        )
     }
 }
 
@@ -68,7 +70,7 @@ fn failed_check_stops_the_service_until_a_newer_epoch_if_configured() {
 
 #[test]
 fn check_counts_as_failed_only_after_enough_failures_in_a_row() {
-    let rule = CheckRule { every: ms(1_000), stops: true, fall: 3 };
+    let rule = CheckRule { every: ms(1_000), limit: ms(1_000), stops: true, fall: 3 };
     let mut bench = Bench::acting_with(|agent| agent.with_checks([(shop(), rule)].into()));
     for passes in [true, false, false, true, false, false] {
         bench.pass(1_000);
@@ -79,6 +81,18 @@ fn check_counts_as_failed_only_after_enough_failures_in_a_row() {
     bench.pass(1_000);
     bench.hook(HookKind::Check, false);
     assert!(!bench.acts());
+}
+
+#[test]
+fn slow_check_counts_once_for_each_interval_that_it_has_taken() {
+    let rule = CheckRule { every: ms(1_000), limit: ms(5_000), stops: false, fall: 6 };
+    let mut bench = Bench::acting_with(|agent| agent.with_checks([(shop(), rule)].into()));
+    bench.pass(1_000);
+    for (passes, is_well) in [(true, true), (false, true), (false, false)] {
+        bench.pass(3_400);
+        bench.hook(HookKind::Check, passes);
+        assert_eq!(bench.agent.is_well(&shop()), Some(is_well));
+    }
 }
 
 #[test]
@@ -244,7 +258,7 @@ fn active_agent_without_a_grant_is_not_ready() {
 
 #[test]
 fn failed_checks_of_an_earlier_run_do_not_count() {
-    let rule = CheckRule { every: ms(1_000), stops: true, fall: 2 };
+    let rule = CheckRule { every: ms(1_000), limit: ms(1_000), stops: true, fall: 2 };
     let mut bench = Bench::acting_with(|agent| agent.with_checks([(shop(), rule)].into()));
     bench.pass(1_000);
     bench.hook(HookKind::Check, false);
