@@ -141,7 +141,7 @@ async fn open(
     priority: Priority,
 ) -> Option<Opened> {
     let shared = &*place.shared;
-    let Some(running) = route.hold.pass(&place.charge.share).await else {
+    let Some(mut running) = route.hold.pass(&place.charge.share).await else {
         shared.count_failed(route);
         return None;
     };
@@ -179,6 +179,13 @@ async fn open(
                     Err(LinkError::NoLease) => break,
                     Err(LinkError::Plane) => refused = true,
                     Err(LinkError::Local) => {}
+                }
+            }
+            if refused && route.awaits_failover(&entry) {
+                drop(slot);
+                if Box::pin(route.hold.pause(&place.charge.share, &mut running)).await {
+                    visit.discard();
+                    continue 'anew;
                 }
             }
             if refused {

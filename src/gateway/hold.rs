@@ -1,4 +1,4 @@
-//! Makes a route's new connections and requests wait while planned work would fail them.
+//! Makes a route's new connections and requests wait while a move or planned work would fail them.
 
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
@@ -76,11 +76,13 @@ struct Order {
 }
 
 /// A guard for a request or a new connection that a planned move should let finish.
-#[derive(Debug)]
+#[derive(Debug, Default)]
 pub(super) struct Running {
     _counted: Arc<()>,
     /// Lets the next one in the queue go on.
     turn: Option<OwnedSemaphorePermit>,
+    /// How often this user has waited for a plane that accepts nobody.
+    pauses: u8,
 }
 
 impl Running {
@@ -173,7 +175,29 @@ impl Hold {
             }
             None => None,
         };
-        Some(Running { _counted: Arc::clone(&self.running), turn })
+        Some(Running { _counted: Arc::clone(&self.running), turn, pauses: 0 })
+    }
+
+    pub(super) fn is_held(&self) -> bool {
+        self.queue.load().is_some()
+    }
+
+    /// Waits for the next attempt of a user whom no plane has accepted, and for a hold that has begun meanwhile.
+    /// Returns `false` if there is no place for this share, or this user has tried often enough.
+    pub(super) async fn pause(&self, share: &Share, running: &mut Running) -> bool {
+        if running.pauses >= limits::UNREACHABLE_RETRIES
+            || !share.may_take(Resource::Held, Room::HELD, self.waiting())
+        {
+            return false;
+        }
+        let Ok(place) = self.room.try_acquire() else { return false };
+        // A planned move must not wait for a user who waits for it.
+        let pauses = std::mem::take(running).pauses + 1;
+        sleep(limits::UNREACHABLE_RETRY).await;
+        drop(place);
+        let Some(again) = self.pass(share).await else { return false };
+        *running = Running { pauses, ..again };
+        true
     }
 
     /// Completes when a connection to a database that is about to stop is idle, and should be closed.

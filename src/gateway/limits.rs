@@ -55,6 +55,10 @@ pub const PIPE_BYTES: usize = 512 * 1024;
 pub const CONNECT: Duration = Duration::from_millis(250);
 /// Maximum number of attempts to connect to a plane that has no alternative, while it answers others.
 pub(crate) const CONNECTS_TO_BUSY_PLANE: u32 = 10;
+/// Time between a waiting user's attempts to connect to the only plane of an exclusive group.
+pub(crate) const UNREACHABLE_RETRY: Duration = Duration::from_millis(250);
+/// Maximum number of those attempts.
+pub(crate) const UNREACHABLE_RETRIES: u8 = 80;
 /// Maximum time for which an early connection waits for the first route table.
 pub const FIRST_TABLE: Duration = Duration::from_secs(2);
 /// Maximum time for which a connection of an exclusive group waits for a missing lease. The

@@ -205,6 +205,9 @@ async fn enter_and_connect(
     if error.is_own() {
         return Err(LinkError::Local);
     }
+    if entry.exclusive {
+        route.record_unreachable(entry.epoch);
+    }
     shared.hints.send(&route.name, plane);
     Err(LinkError::Plane)
 }

@@ -4,6 +4,7 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, Mutex, OnceLock, PoisonError};
 
 use arc_swap::{ArcSwap, ArcSwapOption};
+use biplane_kernel::ledger::limits::USERS_HELD;
 use biplane_model::{Epoch, PlaneName, RouteEntry, ServiceName};
 use tokio::sync::watch;
 use tokio::time::Instant;
@@ -30,6 +31,8 @@ pub(super) struct CarriedRoute {
     silent: Mutex<Option<SkippedPlane>>,
     /// Whether `silent` has a plane. Each request asks, and should not need the lock for that.
     has_silent: AtomicBool,
+    /// Since when the only plane of an exclusive group has accepted no connection.
+    unreachable: Mutex<Option<Unreachable>>,
     /// Rate-limits the log of refused clients, by [`Refusal`].
     throttles: [LogThrottle; Refusal::ALL.len()],
 }
@@ -46,6 +49,12 @@ struct SkippedPlane {
     epoch: Epoch,
     /// The plane is skipped until this time.
     until: Instant,
+}
+
+#[derive(Clone, Copy, Debug)]
+struct Unreachable {
+    epoch: Epoch,
+    since: Instant,
 }
 
 /// The reason why a client is refused before any plane is tried.
@@ -75,7 +84,7 @@ impl Refusal {
 impl CarriedRoute {
     pub(super) fn new(name: ServiceName) -> Self {
         let entry = watch::Sender::new(None);
-        let (fault, hold, limit, check_paths, lanes, silent, has_silent, throttles) =
+        let (fault, hold, limit, check_paths, lanes, silent, has_silent, unreachable, throttles) =
             Default::default();
         let route = Self {
             name,
@@ -87,6 +96,7 @@ impl CarriedRoute {
             lanes,
             silent,
             has_silent,
+            unreachable,
             throttles,
         };
         // Initialise the counters, so that a rate includes the first refusal.
@@ -124,8 +134,25 @@ impl CarriedRoute {
         self.has_silent.store(true, Ordering::Relaxed);
     }
 
+    /// Records that the plane of an exclusive group has not accepted a connection.
+    pub(super) fn record_unreachable(&self, epoch: Epoch) {
+        let mut unreachable = self.unreachable.lock().unwrap_or_else(PoisonError::into_inner);
+        if unreachable.is_none_or(|it| it.epoch < epoch) {
+            *unreachable = Some(Unreachable { epoch, since: Instant::now() });
+        }
+    }
+
+    /// Returns whether a user whom the plane has not accepted should wait, because its restart or a failover may
+    /// be near. In a longer outage, users are told at once.
+    pub(super) fn awaits_failover(&self, entry: &RouteEntry) -> bool {
+        let unreachable = *self.unreachable.lock().unwrap_or_else(PoisonError::into_inner);
+        entry.exclusive
+            && unreachable.is_some_and(|it| it.since.elapsed() < USERS_HELD || self.hold.is_held())
+    }
+
     /// Records that `plane` accepted a connection, so that it is not skipped.
     pub(super) fn answered(&self, plane: &PlaneName) {
+        *self.unreachable.lock().unwrap_or_else(PoisonError::into_inner) = None;
         let mut silent = self.silent.lock().unwrap_or_else(PoisonError::into_inner);
         if silent.as_ref().is_some_and(|known| known.plane == *plane) {
             *silent = None;

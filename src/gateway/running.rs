@@ -522,7 +522,7 @@ async fn follow(shared: Arc<GatewayState>, mut table: watch::Receiver<Arc<RouteT
             if hold.is_some()
                 && route.entry.borrow().as_ref().is_none_or(|known| known.hold != hold)
             {
-                tracing::info!(route = %name, "makes new users wait for planned work");
+                tracing::info!(route = %name, "makes new users wait for a move or planned work");
             }
             let is_database = now.leases.get(&entry.group).is_some_and(|it| it.database.is_some());
             // Released users must find the new route.

@@ -18,6 +18,7 @@ use super::front::Backend;
 use super::request::Outgoing;
 use super::session::Session;
 use super::visit::Visit;
+use crate::hold::Running;
 use crate::lane::RequestOutcome;
 use crate::{limits, link};
 
@@ -27,14 +28,26 @@ pub(super) async fn forward(
     session: &Session,
     backend: &Backend,
     request: &Outgoing,
+    mut running: Option<&mut Running>,
 ) -> Result<(Box<PlaneResponse>, Option<Box<Visit>>), Failure> {
-    for _ in 0..=limits::ROUTE_CHANGES {
+    let mut changes = 0;
+    while changes <= limits::ROUTE_CHANGES {
         let entry = &link::current(&backend.route).await.ok_or(Failure::NoRoute)?;
         let has_login = request.logs_in || session.logins.has(&backend.route);
         let (loser, visit) = (OnceLock::new(), None);
         let mut exchange = Exchange { session, backend, entry, request, has_login, loser, visit };
         let outcome = on_planes(&mut exchange).await;
-        let starts_over = matches!(outcome, Err(Failure::Moved)) && request.may_be_sent();
+        let is_moved = matches!(outcome, Err(Failure::Moved));
+        changes += usize::from(is_moved);
+        // A health check must not wait, and so does not run under the hold.
+        let has_waited = matches!(outcome, Err(Failure::Unreachable))
+            && request.may_be_sent()
+            && backend.route.awaits_failover(entry)
+            && match running.as_deref_mut() {
+                Some(running) => Box::pin(backend.route.hold.pause(&request.share, running)).await,
+                None => false,
+            };
+        let starts_over = has_waited || (is_moved && request.may_be_sent());
         if let Some(counted) = exchange.visit.as_mut().map(|visit| visit.counted()) {
             match &outcome {
                 Ok(answer) => {

@@ -79,12 +79,12 @@ async fn answer(
         return local::redirect(request, port);
     }
     // A health check that waited would count against the plane.
-    let running = if request.is_probe {
+    let mut running = if request.is_probe {
         None
     } else {
         Some(backend.route.hold.pass(&request.share).await.ok_or(Failure::HoldFull)?)
     };
-    let (answer, visit) = forward(session, backend, request).await?;
+    let (answer, visit) = forward(session, backend, request, running.as_mut()).await?;
     let PlaneResponse { mut response, connection, ahead, slot, .. } = *answer;
     let is_grpc = request.kind == Kind::Grpc && grpc::is_grpc(response.headers());
     if is_grpc {

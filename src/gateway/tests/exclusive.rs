@@ -68,6 +68,11 @@ async fn exclusive_group_never_falls_back_to_other_plane() {
         world.gateway().open(&shop(), &at(plane), Moment::from_micros(100));
     }
     let mut stream = world.connect().await;
-    assert!(was_reset(&mut stream).await);
     assert_eq!(world.hint().await, "east");
+    // The user waits for a failover at first, but not throughout a longer outage.
+    let began = tokio::time::Instant::now();
+    tokio::time::sleep(biplane_kernel::ledger::limits::USERS_HELD - GATE).await;
+    assert!(was_reset(&mut stream).await);
+    assert!(began.elapsed() > biplane_kernel::ledger::limits::USERS_HELD - GATE / 2);
+    assert!(was_reset(&mut world.connect().await).await);
 }

@@ -36,6 +36,29 @@ async fn running_request_finishes_and_a_new_one_waits_for_the_new_route() {
 }
 
 #[tokio::test]
+async fn request_that_no_plane_has_accepted_waits_for_the_failover() {
+    let west = Server::start("west", None).await;
+    let planes = [closed_port(), west.address];
+    let with_http = http_world(planes, mode(|_, _| {})).await;
+    for world in [with_http, World::start_with(planes, |_| {})] {
+        world.publish_as(1, "east", OnSwitch::Drain, true).await;
+        for plane in ["east", "west"] {
+            world.gateway().open(
+                &name(GroupName::new("shop")),
+                &name(PlaneName::new(plane)),
+                Moment::from_micros(100),
+            );
+        }
+        let mut client = world.client().await;
+        let waiting = tokio::spawn(async move { client.post().await });
+        tokio::time::sleep(Duration::from_millis(600)).await;
+        assert!(!waiting.is_finished());
+        world.publish_as(2, "west", OnSwitch::Cut, true).await;
+        assert_eq!(waiting.await.unwrap(), "200 west");
+    }
+}
+
+#[tokio::test]
 async fn streams_and_tunnels_are_closed_only_for_an_application_that_stops() {
     let Site { world, east: _east, west: _west } = Site::start().await;
     let (mut client, mut socket) = (world.client().await, world.connect().await);
