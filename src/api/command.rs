@@ -51,6 +51,10 @@ pub struct SwitchBody {
     /// may be lost. A whole number with `ms`, `s`, `m` or `h`, or `any`.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub accept_loss: Option<String>,
+    /// For a forced switch of a database whose primary gave no guarantee and does not answer: confirms that its host
+    /// is off. If that is wrong, both planes write.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub host_is_off: bool,
     /// Names of the safety rules to override. The record lists those that were broken.
     #[serde(default, rename = "override", skip_serializing_if = "BTreeSet::is_empty")]
     pub overrides: BTreeSet<RuleName>,
@@ -239,8 +243,16 @@ async fn read_switch(
             "leave `accept_loss` out, or send kind = forced",
         ));
     }
+    if body.host_is_off && body.kind != SwitchKind::Forced {
+        return Err(Problem::new(
+            ProblemKind::Unprocessable,
+            "a planned switch needs the old host, which hands over its last writes",
+            "leave `host_is_off` out, or send kind = forced",
+        ));
+    }
     Ok(SwitchRequest {
         accept_loss,
+        host_is_off: body.host_is_off,
         overrides: Arc::new(body.overrides),
         group,
         to: body.to,

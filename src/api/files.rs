@@ -168,6 +168,7 @@ pub(super) async fn hand_over(
         idempotency_key: principal.key.clone(),
         group,
         accept_loss: None,
+        host_is_off: false,
         overrides: Arc::default(),
         dry_run: false,
         proposed: false,

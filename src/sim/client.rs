@@ -29,6 +29,8 @@ pub enum ClientOperation {
         forced: bool,
         /// The accepted data loss.
         loss: Option<AcceptedLoss>,
+        /// Whether the operator confirms that the source's host is off.
+        is_host_off: bool,
     },
     /// Proposes a planned switchover for another operator to approve.
     Propose {
@@ -251,11 +253,14 @@ impl Op {
         let reason = self.reason();
         match &self.wish {
             ClientOperation::Read => Action::Read,
-            ClientOperation::Switch { group, to, forced, loss } => Action::Switch(SwitchRequest {
-                kind: if *forced { SwitchKind::Forced } else { SwitchKind::Planned },
-                accept_loss: *loss,
-                ..self.switch(group, to.as_ref())
-            }),
+            ClientOperation::Switch { group, to, forced, loss, is_host_off } => {
+                Action::Switch(SwitchRequest {
+                    kind: if *forced { SwitchKind::Forced } else { SwitchKind::Planned },
+                    accept_loss: *loss,
+                    host_is_off: *is_host_off,
+                    ..self.switch(group, to.as_ref())
+                })
+            }
             ClientOperation::Propose { group, to } => {
                 Action::Switch(SwitchRequest { proposed: true, ..self.switch(group, to.as_ref()) })
             }
@@ -395,6 +400,7 @@ fn planned(group: &GroupName, to: Option<&PlaneName>) -> SwitchRequest {
         epoch: None,
         dry_run: false,
         accept_loss: None,
+        host_is_off: false,
         overrides: Arc::default(),
         proposed: false,
         proposer: false,

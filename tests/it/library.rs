@@ -70,6 +70,7 @@ fn switch(epoch: Option<Epoch>) -> SwitchBody {
         dry_run: false,
         epoch,
         accept_loss: None,
+        host_is_off: false,
         overrides: BTreeSet::new(),
         reason: reason(),
     }

@@ -174,6 +174,11 @@ impl Remedy {
                 format!("if {plane} may take users, end its exclusion with {command}")
             }
             Self::Cure(Cure::Acknowledge(_)) => format!("{command} allows the failover"),
+            Self::Cure(Cure::Switch(switch)) if switch.needs_host_off => {
+                format!(
+                    "repair the active plane, or switch its host off and accept the loss of data: {command}"
+                )
+            }
             Self::Cure(Cure::Switch(switch)) if switch.loses_data => {
                 format!("repair the active plane, or accept the loss of data: {command}")
             }

@@ -35,6 +35,7 @@ async fn switch_reaches_kernel_intact_and_returns_location() {
     assert_eq!(answer.json()["repeated"], true);
     let expected = Action::Switch(SwitchRequest {
         accept_loss: None,
+        host_is_off: false,
         overrides: Arc::default(),
         proposed: false,
         proposer: false,

@@ -32,7 +32,7 @@ pub struct SwitchArgs {
     group: Option<GroupName>,
     /// Switch all groups of this team instead
     #[arg(long, value_name = "TEAM", value_parser = typed::name::<TeamName>, requires = "to",
-        conflicts_with_all = ["group", "accept_loss", "certify_fenced", "epoch", "key"])]
+        conflicts_with_all = ["group", "accept_loss", "host_is_off", "certify_fenced", "epoch", "key"])]
     team: Option<TeamName>,
     /// Target plane. Required with `--forced` and `--team` [default: the other plane]
     #[arg(long, value_name = "PLANE", value_parser = typed::name::<PlaneName>)]
@@ -44,6 +44,10 @@ pub struct SwitchArgs {
     /// 2m, any)
     #[arg(long, value_name = "TIME", requires = "forced")]
     accept_loss: Option<AcceptedLoss>,
+    /// With `--forced`, for a database without a guarantee: confirm that the old primary's host is off. If it is only cut
+    /// off, both planes write
+    #[arg(long, requires = "forced")]
+    host_is_off: bool,
     /// Ignore this safety rule. The record says so. Repeat the option for more rules
     #[arg(long = "override", value_name = "RULE", value_parser = typed::name::<RuleName>)]
     overrides: Vec<RuleName>,
@@ -105,6 +109,7 @@ impl SwitchArgs {
             dry_run: self.dry_run,
             epoch,
             accept_loss: self.accept_loss.map(|loss| loss.to_string()),
+            host_is_off: self.host_is_off,
             overrides: self.overrides.iter().cloned().collect(),
             reason: self.reason.clone(),
         }

@@ -155,7 +155,7 @@ export function switchTo({ name, plane, exclusive }, to = otherPlane(plane), for
     match: plan?.epoch,
     body: {
       to, kind: values.forced ? "forced" : "planned", override: items(values.rules), reason: values.reason,
-      accept_loss: values.loss?.trim() || undefined,
+      accept_loss: values.loss?.trim() || undefined, host_is_off: values.off || undefined,
     },
   });
   return {
@@ -166,12 +166,13 @@ export function switchTo({ name, plane, exclusive }, to = otherPlane(plane), for
       { name: "forced", type: "checkbox", label: "Force it", hint: "(skips the prechecks)", value: forced, more: !forced },
       { name: "rules", label: "Safety rules to ignore", hint: "(their names)", more: true },
       ...(exclusive ? [{ name: "loss", label: "Data loss to accept", hint: "(when forced: 12s, 2m or any)", more: true }] : []),
+      ...(exclusive ? [{ name: "off", type: "checkbox", label: "The old host is off", hint: "(if not, both planes write)", more: true }] : []),
     ],
     plan: values => dryRun(request(values)).then(routePlan),
     typed: values => (values.forced || values.rules.trim()) && name,
     command: (values, plan) => commandLine(["switch", name], {
       to, epoch: plan?.epoch, forced: values.forced, override: items(values.rules), "accept-loss": values.loss?.trim(),
-      "with-approval": values.approval, reason: values.reason,
+      "host-is-off": values.off, "with-approval": values.approval, reason: values.reason,
     }),
     done: answer => (answer.ask ? { message: "The request waits for a second person.", go: "#/" }
       : { message: `The switchover of ${name} has started.`, go: `#/switchover/${answer.switchover}` }),

@@ -386,6 +386,9 @@ pub struct SwitchRequest {
     /// For a forced switchover: how much of the source's data may be lost.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub accept_loss: Option<AcceptedLoss>,
+    /// For a forced switchover: whether the source's host is confirmed to be off.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub host_is_off: bool,
     /// The safety rules to override. They limit where and in which order groups may move.
     #[serde(default)]
     pub overrides: Arc<BTreeSet<RuleName>>,

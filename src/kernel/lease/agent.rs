@@ -406,9 +406,14 @@ impl Agent {
         match answer {
             RenewalReply::Granted(echo) => {
                 held.hold.granted(echo, self.now);
-                held.server.iter_mut().for_each(|server| server.granted_at = Some(self.now));
+                held.server.iter_mut().for_each(|server| {
+                    (server.granted_at, server.is_removed) = (Some(self.now), false)
+                });
             }
-            RenewalReply::Refused(_, Refusal::NotRegistered {}) => held.seated = false,
+            RenewalReply::Refused(_, Refusal::NotRegistered {}) => {
+                held.seated = false;
+                held.server.iter_mut().for_each(|server| server.is_removed = true);
+            }
             // Do not wait for the fence to appear in the lease table, which may come from a
             // controller that lags.
             RenewalReply::Refused(_, Refusal::Fenced { fence, epoch }) => {

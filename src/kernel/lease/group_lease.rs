@@ -24,6 +24,7 @@ use super::terms::Terms;
 mod failed_fence;
 mod fenced;
 mod judge;
+mod lone_primary;
 mod restored;
 
 pub(crate) use failed_fence::FailedFence;
@@ -106,6 +107,9 @@ pub struct Fence {
     /// are then unknown. Since ruleset 9.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub restored: Option<RestoredFence>,
+    /// Whether the plane's primary gave no guarantee, and so may outlast its lease. Since ruleset 15.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub may_run_alone: bool,
 }
 
 /// The evidence that the service has stopped on a fenced plane.
@@ -146,6 +150,10 @@ pub struct GroupLease {
     /// Since ruleset 15.
     #[serde(default, skip_serializing_if = "ApplicationMemory::is_empty")]
     pub(crate) application: ApplicationMemory,
+    /// Whether earlier settings have let this lease's primary run alone. Its agent may not have seen the
+    /// newest. Since ruleset 15.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub(crate) was_allowed_alone: bool,
 }
 
 #[expect(clippy::trivially_copy_pass_by_ref, reason = "serde passes a reference")]
@@ -165,7 +173,19 @@ impl GroupLease {
         let longest = terms;
         let began = 0;
         let application = ApplicationMemory::default();
-        Self { active, last, fence, seats, asked, resigned, terms, longest, began, application }
+        Self {
+            active,
+            last,
+            fence,
+            seats,
+            asked,
+            resigned,
+            terms,
+            longest,
+            began,
+            application,
+            was_allowed_alone: false,
+        }
     }
 
     /// Records that the lease begins at log entry `index`, and that epochs up to `last` must not be
@@ -196,7 +216,7 @@ impl GroupLease {
     }
 
     /// Returns whether waiting is not enough to prove that the holders have stopped. That is so if
-    /// leases never expire (`Terms::keep`), if an agent has said that its fence has failed, or if operators
+    /// leases never expire (`Terms::keep`), if an agent has said that its fence has failed, if a primary runs alone, or if operators
     /// have yet to certify that the controllers from before a restore are off. Even with `keep`, waiting is enough for a plane
     /// that had no holder, because no lease was granted there.
     pub fn keeps(&self) -> bool {
@@ -208,6 +228,7 @@ impl GroupLease {
         (self.longest.keep && !nobody)
             || (self.awaits_certificate() && !opens)
             || self.failed_fence().is_some()
+            || self.awaits_lone_primary()
     }
 
     /// Returns the time to wait until every lease has expired, under the longest terms that a
@@ -477,7 +498,15 @@ impl GroupLease {
             );
         };
         let anybody = self.resigned || self.wait_set(&plane).next().is_some();
-        self.fence = Some(Fence { index, plane, epoch, anybody, done: None, restored: None });
+        self.fence = Some(Fence {
+            index,
+            plane,
+            epoch,
+            anybody,
+            done: None,
+            restored: None,
+            may_run_alone: false,
+        });
         self.asked.clear();
         Ok(())
     }
@@ -561,7 +590,7 @@ impl GroupLease {
             return Err(TenureError::OldEpoch { epoch, last: self.last });
         }
         (self.active, self.last, self.fence) = (Some((plane, epoch)), epoch, None);
-        self.resigned = false;
+        (self.resigned, self.was_allowed_alone) = (false, false);
         self.asked.clear();
         self.application.last.clone_from(&self.application.units);
         Ok(())

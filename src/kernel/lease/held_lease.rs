@@ -116,6 +116,9 @@ pub struct HeldLease {
     promised_until: Moment,
     /// A time by which the service must have stopped, even if the lease lasts longer.
     deadline: Moment,
+    /// Whether the running service may outlast its lease, because no fence of it ends by waiting.
+    #[serde(default)]
+    is_alone: bool,
     phase: Phase,
 }
 
@@ -141,6 +144,7 @@ impl HeldLease {
             leaves: false,
             promised_until: Moment::ZERO,
             deadline: Moment::NEVER,
+            is_alone: false,
             phase: Phase::Stopped {},
         }
     }
@@ -263,6 +267,32 @@ impl HeldLease {
         self.deadline = deadline;
     }
 
+    /// Lets a running service outlast its lease, or binds it to the lease again. The caller must know that the
+    /// controllers would wait for this holder's own word before the other plane starts.
+    pub const fn set_alone(&mut self, is_alone: bool) {
+        self.is_alone = is_alone && matches!(self.phase, Phase::Acting { .. });
+    }
+
+    pub const fn is_alone(&self) -> bool {
+        self.is_alone
+    }
+
+    /// Returns the time by which the service must have stopped under this lease.
+    fn end_of(&self, lease: Lease) -> Moment {
+        if self.is_alone { self.deadline } else { lease.ends.min(self.deadline) }
+    }
+
+    /// Begins a stop. A service that has outlasted its lease gets the usual time for it.
+    fn begin_stop(&mut self, epoch: Epoch, now: Moment) {
+        self.phase = Phase::Stopping { epoch };
+        let (was_alone, by) = (std::mem::take(&mut self.is_alone), now + self.terms.stop);
+        // A lease with `Terms::keep` has no end time.
+        let is_open = |it: &&mut Lease| it.ends == Moment::NEVER || (was_alone && it.ends < by);
+        if let Some(lease) = self.lease.as_mut().filter(is_open) {
+            lease.ends = by;
+        }
+    }
+
     pub(super) const fn is_leaving(&self) -> bool {
         self.leaves
     }
@@ -359,7 +389,7 @@ impl HeldLease {
 
     /// Returns the time at which the holder must begin to stop.
     fn stops_at(&self, lease: Lease) -> Moment {
-        let ends = lease.ends.min(self.deadline);
+        let ends = self.end_of(lease);
         if ends == Moment::NEVER {
             return Moment::NEVER;
         }
@@ -377,7 +407,7 @@ impl HeldLease {
     /// watchdog.
     pub fn ends(&self) -> Option<Moment> {
         let runs = self.phase != (Phase::Stopped {});
-        runs.then(|| self.lease.map_or(Moment::ZERO, |lease| lease.ends.min(self.deadline)))
+        runs.then(|| self.lease.map_or(Moment::ZERO, |lease| self.end_of(lease)))
     }
 
     /// Returns the action to take now. `Start` and `Stop` are returned once, and `Return` until it
@@ -393,13 +423,7 @@ impl HeldLease {
                 if goes_on {
                     return None;
                 }
-                self.phase = Phase::Stopping { epoch };
-                // A lease with `Terms::keep` has no end time, so set one that leaves just enough
-                // time to stop the service.
-                let kept = now + self.terms.stop;
-                if let Some(lease) = self.lease.as_mut().filter(|held| held.ends == Moment::NEVER) {
-                    lease.ends = kept;
-                }
+                self.begin_stop(epoch, now);
                 let by = self.lease.map_or(now, |lease| lease.ends.min(self.deadline));
                 Some(HolderAction::Stop { epoch, by })
             }
@@ -437,7 +461,7 @@ impl HeldLease {
     /// Anything that is left of it must be stopped.
     pub const fn failed(&mut self) {
         if let Phase::Starting { epoch } | Phase::Acting { epoch } = self.phase {
-            self.phase = Phase::Stopping { epoch };
+            (self.phase, self.is_alone) = (Phase::Stopping { epoch }, false);
         }
     }
 

@@ -180,6 +180,9 @@ pub struct Handover {
     /// The operator who accepted that loss while the switchover waited. Since ruleset 12.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub accepted_by: Option<String>,
+    /// Whether an operator has confirmed that the source's host is off. Since ruleset 15.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub is_host_off: bool,
     /// Whether the switchover is done and must still run the `after` hook. A hook that is
     /// configured later does not run for it.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]

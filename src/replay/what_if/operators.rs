@@ -176,6 +176,7 @@ pub(super) fn switch(
         reason: REASON.to_owned(),
         idempotency_key: None,
         accept_loss: None,
+        host_is_off: false,
         overrides: Arc::new(rules.collect()),
         proposed: false,
     })

@@ -26,7 +26,13 @@ impl Plan {
         let to = Some(self.cluster.planes[0].name.clone());
         let mut operations = vec![
             ClientOperation::Configure(WITH_EXTRA_SHARED),
-            ClientOperation::Switch { group: group(EXTRA), to, forced: true, loss: None },
+            ClientOperation::Switch {
+                group: group(EXTRA),
+                to,
+                forced: true,
+                loss: None,
+                is_host_off: false,
+            },
             ClientOperation::Freeze { groups: vec![group(EXTRA)], on: rng.chance(500) },
         ];
         let later = [0, WITH_EXTRA_SHARED, WITH_SPARE];
@@ -51,7 +57,13 @@ impl Plan {
         // its plane would start on the second while an agent on the first may still be active.
         let to = Some(first);
         let forced = true;
-        let moved = ClientOperation::Switch { group: group(EXTRA), to, forced, loss: None };
+        let moved = ClientOperation::Switch {
+            group: group(EXTRA),
+            to,
+            forced,
+            loss: None,
+            is_host_off: false,
+        };
         ask(at + rng.between(SECOND, 2 * SECOND), moved);
         let gone = at + rng.between(3 * SECOND, 5 * SECOND);
         let without = if rng.chance(400) { WITH_EXTRA_SHARED } else { 0 };

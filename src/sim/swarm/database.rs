@@ -81,8 +81,13 @@ impl Plan {
     pub(super) fn force(&mut self, rng: &mut Rng, at: Micros) {
         let some = AcceptedLoss::AtMost(Duration::from_secs(rng.between(1, 20)));
         let loss = *rng.pick(&[None, None, Some(some), Some(AcceptedLoss::Any)]);
-        let operation =
-            ClientOperation::Switch { group: group("shop"), to: None, forced: true, loss };
+        let operation = ClientOperation::Switch {
+            group: group("shop"),
+            to: None,
+            forced: true,
+            loss,
+            is_host_off: false,
+        };
         self.ask_leader_for(at, operation);
     }
 
@@ -133,7 +138,13 @@ impl Plan {
         let operation = if rng.chance(300) {
             ClientOperation::Drill { group, kind: DrillKind::Switch, stay_ms: rng.below(3_000) }
         } else {
-            ClientOperation::Switch { group, to: None, forced: false, loss: None }
+            ClientOperation::Switch {
+                group,
+                to: None,
+                forced: false,
+                loss: None,
+                is_host_off: false,
+            }
         };
         self.ask_leader_for(at, operation);
     }

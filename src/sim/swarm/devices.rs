@@ -95,7 +95,12 @@ impl Plan {
 
 /// Returns a request to the leader for a forced switchover to the other plane.
 pub(super) fn forced_switch(group: &GroupName) -> Action {
-    let operation =
-        ClientOperation::Switch { group: group.clone(), to: None, forced: true, loss: None };
+    let operation = ClientOperation::Switch {
+        group: group.clone(),
+        to: None,
+        forced: true,
+        loss: None,
+        is_host_off: false,
+    };
     Action::Ask { who: ProcessSelector::Leader, wish: operation }
 }

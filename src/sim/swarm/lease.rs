@@ -94,8 +94,13 @@ impl Plan {
         let mut ask = |at: Micros, operation| {
             self.put(at, Action::Ask { who: ProcessSelector::Leader, wish: operation })
         };
-        let switch =
-            || ClientOperation::Switch { group: group.clone(), to: None, forced: true, loss: None };
+        let switch = || ClientOperation::Switch {
+            group: group.clone(),
+            to: None,
+            forced: true,
+            loss: None,
+            is_host_off: false,
+        };
         if echoed {
             // Switch away and back, so that the agent whose messages are replayed is active again.
             ask(at + rng.between(MS, 300 * MS), switch());
@@ -136,8 +141,13 @@ impl Plan {
             trouble_agent(at, AgentTrouble::CutOff);
         }
         self.struck += 1;
-        let operation =
-            ClientOperation::Switch { group: group.clone(), to: None, forced: true, loss: None };
+        let operation = ClientOperation::Switch {
+            group: group.clone(),
+            to: None,
+            forced: true,
+            loss: None,
+            is_host_off: false,
+        };
         self.put(
             at - rng.small(30 * MS),
             Action::Ask { who: ProcessSelector::Leader, wish: operation },

@@ -42,7 +42,13 @@ impl Plan {
                     stay_ms: rng.between(0, 8_000),
                 }
             } else {
-                ClientOperation::Switch { group, to: None, forced: rng.chance(500), loss: None }
+                ClientOperation::Switch {
+                    group,
+                    to: None,
+                    forced: rng.chance(500),
+                    loss: None,
+                    is_host_off: false,
+                }
             };
             self.put(
                 at - SECOND + rng.below(3 * SECOND),

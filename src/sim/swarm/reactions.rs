@@ -196,7 +196,7 @@ fn request(rng: &mut Rng, plan: &Plan, to: usize) -> Disturbance {
         5..10 => intervene(rng),
         10..13 => {
             let to = rng.chance(700).then_some(plane);
-            Operation::Switch { group, to, forced: rng.chance(400), loss: None }
+            Operation::Switch { group, to, forced: rng.chance(400), loss: None, is_host_off: false }
         }
         13 => Operation::Configure(rng.below(OTHERS)),
         14 => Operation::Answer { approve: rng.chance(700), own: rng.chance(300) },

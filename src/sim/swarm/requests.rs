@@ -66,6 +66,7 @@ impl Plan {
                 to: None,
                 forced: rng.chance(700),
                 loss: None,
+                is_host_off: false,
             };
             self.put(until - rng.between(3 * MS, 60 * MS), Action::Ask { who, wish: operation });
         }
@@ -82,6 +83,7 @@ impl Plan {
             to: None,
             forced,
             loss: None,
+            is_host_off: false,
         });
         self.put(
             from + rng.between(MS, 50 * MS),
@@ -127,7 +129,13 @@ fn draw_operation(
         66..70 => intervene(rng),
         70..86 => {
             let to = rng.chance(500).then_some(plane);
-            ClientOperation::Switch { group, to, forced: rng.chance(250), loss: None }
+            ClientOperation::Switch {
+                group,
+                to,
+                forced: rng.chance(250),
+                loss: None,
+                is_host_off: false,
+            }
         }
         86..94 => ClientOperation::Freeze { groups: vec![group], on },
         94 => ClientOperation::Drain { plane, on },

@@ -251,7 +251,10 @@ impl Script<'_> {
     fn switch(&mut self, at: Micros) {
         let group = group("shop");
         let to = None;
-        self.ask_leader(at, ClientOperation::Switch { group, to, forced: false, loss: None });
+        self.ask_leader(
+            at,
+            ClientOperation::Switch { group, to, forced: false, loss: None, is_host_off: false },
+        );
     }
 
     fn plane_name(&self, plane: usize) -> PlaneName {

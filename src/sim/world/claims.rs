@@ -239,7 +239,7 @@ impl World {
         self.clients.send_operation(
             &mut self.env,
             node,
-            ClientOperation::Switch { group, to, forced: false, loss: None },
+            ClientOperation::Switch { group, to, forced: false, loss: None, is_host_off: false },
         );
         self.claim = Some(TestedClaim { promise, ..claim });
         true

@@ -367,6 +367,7 @@ fn detects_request_executed_twice_or_despite_refusal() {
         to: Some(plane("west")),
         forced: false,
         loss: None,
+        is_host_off: false,
     };
     world.act_at(6 * SECOND, ask(0, there));
     world.run_until(9 * SECOND, |_| {});
@@ -376,6 +377,7 @@ fn detects_request_executed_twice_or_despite_refusal() {
         to: Some(plane("east")),
         forced: false,
         loss: None,
+        is_host_off: false,
     };
     world.act_at(12 * SECOND, ask(0, back));
     world.run_until(15 * SECOND, |_| {});
@@ -402,6 +404,7 @@ fn detects_request_executed_twice_or_despite_refusal() {
         to: Some(plane("west")),
         forced: false,
         loss: None,
+        is_host_off: false,
     };
     again.act_at(9 * SECOND, ask(0, there));
     again.run_until(12 * SECOND, |_| {});

@@ -141,6 +141,7 @@ impl Workload {
         }
         let switch = SwitchRequest {
             accept_loss: None,
+            host_is_off: false,
             overrides: Arc::default(),
             proposed: false,
             proposer: false,

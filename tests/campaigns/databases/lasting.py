@@ -103,6 +103,8 @@ def second_failure(lab, old, new):
     """The first primary returns only after the second is lost, and a person gives up the second's rows."""
     lab.power_off(old)
     lab.await_writes(new)
+    # Until then, the bound of its lease would let the first primary take over by itself.
+    time.sleep(lab.max_loss)
     lab.power_off(new)
     lab.power_on(old)
     lab.sites.cut_off(new)

@@ -120,7 +120,7 @@ class ManagedLab(Lab):
 
     def accept_loss(self, plane):
         self.max_loss = None
-        self.command("switch", GROUP, "--to", plane, "--forced", "--accept-loss", "any", "--no-wait")
+        self.command("switch", GROUP, "--to", plane, "--forced", "--accept-loss", "any", "--host-is-off", "--no-wait")
 
     def certify_fenced(self, plane):
         self.note(f"two people confirm that {plane} is off")

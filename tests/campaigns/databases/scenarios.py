@@ -260,6 +260,16 @@ def no_controllers(lab, old, new, stops=False):
     lab.await_writes()
 
 
+def alone(lab, old, new):
+    """The standby's site is lost, and then the quorum."""
+    lab.power_off(new)
+    time.sleep(lab.max_loss + 2)
+    lab.stop_controller("third")
+    time.sleep(LONG_ENOUGH)
+    lab.start_controller("third")
+    lab.power_on(new)
+
+
 def no_controllers_stop(lab, old, new):
     no_controllers(lab, old, new, stops=True)
 
@@ -377,6 +387,7 @@ SCENARIOS = {
         Scenario("link-cut", link_cut, moves=False, lossless=True),
         Scenario("wrong-password", wrong_password, **UNNOTICED),
         Scenario("no-controllers", no_controllers, **UNNOTICED),
+        Scenario("alone", alone, **UNNOTICED, **OWN_SERVERS),
         Scenario("no-controllers-stop", no_controllers_stop, moves=None, lossless=True, setup=STOP, fences=True),
         Scenario("no-controllers-keep", no_controllers, **UNNOTICED, setup=KEEP),
         Scenario("keep-power-loss", keep_power_loss, moves=True, setup=KEEP),

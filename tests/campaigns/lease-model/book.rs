@@ -251,6 +251,7 @@ fn commands(page: &Page, output: ModelEntry) -> Vec<Command> {
                 reason,
                 idempotency: None,
                 accept_loss: None,
+                host_is_off: false,
                 overrides: BTreeSet::new(),
                 proposer: false,
             };

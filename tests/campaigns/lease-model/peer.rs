@@ -6,6 +6,8 @@
 //! *they* granted has ended or was returned. They know nothing of promises. Messages between the
 //! agents may arrive at any time, twice, or never. A holder learns of a new epoch at any time, or
 //! never.
+//!
+//! A primary runs alone while the log has no guarantee. Its fence then ends only by its own word.
 
 use std::collections::BTreeSet;
 use std::time::Duration;
@@ -38,6 +40,8 @@ pub(crate) enum Omission {
     WaitAfterRestart,
     /// A promise lasts only until it is sent.
     WaitForPromise,
+    /// The controllers wait out the lease of a primary that runs alone.
+    WaitForLonePrimary,
 }
 
 /// The model, with its bounds.
@@ -67,6 +71,7 @@ pub(crate) struct State {
     epoch: Epoch,
     plane: usize,
     fenced: bool,
+    has_guarantee: bool,
     /// The tick of the controllers' grant in this epoch. They give only one, as the last one
     /// decides.
     granted: Option<u8>,
@@ -90,6 +95,8 @@ pub(crate) enum Move {
     /// The host starts its service, or stops it, if its lease says so.
     Obey(usize),
     Restart(usize),
+    /// The log records that the primary withdraws its guarantee, or gives it again.
+    Guarantee(bool),
 }
 
 fn plane(host: usize) -> PlaneName {
@@ -114,10 +121,13 @@ impl State {
     }
 
     /// Returns whether the controllers have a proof that their own grant is no longer in use.
-    fn is_fence_complete(&self) -> bool {
+    fn is_fence_complete(&self, omission: Option<Omission>) -> bool {
         let Host { hold, stored } = &self.hosts[self.plane];
         let returned = hold.phase() == (Phase::Stopped {}) && *stored >= Some(self.epoch);
-        self.fenced && (returned || self.granted.is_none_or(|at| self.tick >= at + LEASE_TICKS))
+        let expires = self.has_guarantee || omission == Some(Omission::WaitForLonePrimary);
+        self.fenced
+            && (returned
+                || (expires && self.granted.is_none_or(|at| self.tick >= at + LEASE_TICKS)))
     }
 
     fn learn(&mut self, host: usize) {
@@ -158,8 +168,9 @@ impl Promises {
         let now = state.now(host);
         let Host { hold, stored } = &mut state.hosts[host];
         let mut next = new_hold(host, state.restarts, *stored);
-        if let (Some(right), Some(ends)) = (hold.right(now), hold.ends()) {
+        if let (Some(right), Some(ends)) = (hold.right(now), hold.granted_until()) {
             next.adopt(right.epoch, ends, TERMS.stop);
+            next.set_alone(hold.is_alone());
         }
         if self.omission != Some(Omission::WaitAfterRestart) {
             next.keep_promises_until(now + TERMS.wait());
@@ -180,6 +191,7 @@ impl Model for Promises {
             epoch: Epoch { generation: 1, counter: 1 },
             plane: 0,
             fenced: false,
+            has_guarantee: true,
             granted: None,
             requests: BTreeSet::new(),
             promised: BTreeSet::new(),
@@ -194,11 +206,12 @@ impl Model for Promises {
         moves.extend((state.tick < self.ticks).then_some(Move::Tick));
         moves.extend((!state.fenced && state.epoch.counter <= self.fences).then_some(Move::Fence));
         moves.extend((!state.fenced && state.granted.is_none()).then_some(Move::Grant));
+        moves.extend((!state.fenced).then_some(Move::Guarantee(!state.has_guarantee)));
         moves.extend(state.requests.iter().cloned().map(Move::Promise));
         moves.extend(state.promised.iter().cloned().map(Move::Extend));
         for host in [0, 1] {
             moves.extend([Move::Learn(host), Move::Store(host), Move::Obey(host)]);
-            moves.extend(state.is_fence_complete().then_some(Move::Activate(host)));
+            moves.extend(state.is_fence_complete(self.omission).then_some(Move::Activate(host)));
             moves.extend((state.requests.len() < self.requests).then_some(Move::Ask(host)));
             moves.extend((state.restarts < self.restarts).then_some(Move::Restart(host)));
         }
@@ -213,8 +226,14 @@ impl Model for Promises {
             Move::Activate(plane) => {
                 state.epoch = state.epoch.next();
                 state.plane = plane;
-                state.fenced = false;
+                (state.fenced, state.has_guarantee) = (false, true);
                 state.granted = None;
+            }
+            Move::Guarantee(is_given) => {
+                let hold = &mut state.hosts[before.plane].hold;
+                (hold.phase() == Phase::Acting { epoch: before.epoch }).then_some(())?;
+                hold.set_alone(!is_given);
+                state.has_guarantee = is_given;
             }
             Move::Learn(host) => state.learn(host),
             Move::Store(host) => state.hosts[host].stored = state.hosts[host].hold.fenced(),

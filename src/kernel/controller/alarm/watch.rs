@@ -217,7 +217,18 @@ impl AlarmSources<'_> {
                 && ledger.maintenance_against_move(group).is_none()
                 && target_up()
         }) {
-            reasons::data_group_held(&group, &why, &ledger.data_loss(group, to), &to)
+            match ledger
+                .config()
+                .and_then(|it| it.other_plane(to))
+                .filter(|_| ledger.needs_host_off(group, to))
+            {
+                Some(from) => reasons::data_held_by_lone_primary(
+                    group,
+                    &why,
+                    &reasons::data_advice_host_off(group, from, to),
+                ),
+                None => reasons::data_group_held(&group, &why, &ledger.data_loss(group, to), &to),
+            }
         } else {
             reasons::group_held(&group, &why)
         };

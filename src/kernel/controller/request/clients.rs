@@ -172,6 +172,7 @@ impl Requests {
             reason: switch.reason.clone(),
             idempotency,
             accept_loss: switch.accept_loss,
+            host_is_off: switch.host_is_off,
             overrides: switch.overrides.as_ref().clone(),
             proposer: switch.proposer,
         };
@@ -447,6 +448,9 @@ fn body_hash(switch: &SwitchRequest) -> String {
     let SwitchRequest { group, to, kind, reason, accept_loss, overrides, .. } = switch;
     let overrides = overrides.as_ref();
     let body = match (accept_loss, overrides.is_empty()) {
+        (loss, _) if switch.host_is_off => {
+            serde_json::to_vec(&(group, to, kind, reason, loss, overrides, true))
+        }
         (None, true) => serde_json::to_vec(&(group, to, kind, reason)),
         (Some(loss), true) => serde_json::to_vec(&(group, to, kind, reason, loss)),
         (loss, false) => serde_json::to_vec(&(group, to, kind, reason, loss, overrides)),

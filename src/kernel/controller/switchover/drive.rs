@@ -525,6 +525,7 @@ impl Driver<'_> {
             Some(FailedFence { agent, host, error }) => {
                 reasons::agent_cannot_stop(agent, host, &error)
             }
+            None if lease.awaits_lone_primary() => reasons::data_primary_may_run(&switchover.from),
             None => reasons::agents_not_stopped(),
         };
         self.fencing.note_no_active_plane(self.cx, switchover.id, why);

@@ -114,6 +114,9 @@ impl RunningHooks {
         let failed = cx.ledger.tenure(group).and_then(|lease| lease.failed_fence());
         let way_out = if let Some(failed) = failed {
             reasons::advice_remove_agent(group, failed.host, failed.agent)
+        } else if cx.ledger.needs_host_off(group, to) && !switchover.handover.is_host_off {
+            let other = cx.ledger.config().and_then(|it| it.other_plane(to));
+            reasons::data_advice_host_off(group, other.unwrap_or(from), to)
         } else if awaits_stop_report {
             reasons::advice_certify_fence(&group)
         } else if behind && cx.ledger.database(group).is_some() {

@@ -212,6 +212,7 @@ fn dry_run_shows_the_wait_for_data_and_the_obstacle() {
             reason: String::new(),
             idempotency: None,
             accept_loss: None,
+            host_is_off: false,
             overrides: BTreeSet::new(),
             proposer: false,
         };

@@ -202,6 +202,7 @@ impl Fixture {
             reason: "test".to_owned(),
             idempotency: None,
             accept_loss: None,
+            host_is_off: false,
             overrides: BTreeSet::new(),
             proposer: false,
         }));

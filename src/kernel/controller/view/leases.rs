@@ -256,7 +256,9 @@ impl LeaseStatus {
             enforcement: settings.enforcement.as_str().to_owned(),
             // A lease that was granted without an end lasts until the next fence, even if the
             // settings have changed since.
-            on_loss: if settings.terms.keep || (lease.keeps() && lease.failed_fence().is_none()) {
+            on_loss: if settings.terms.keep
+                || (lease.keeps() && lease.failed_fence().is_none() && !lease.awaits_lone_primary())
+            {
                 OnLoss::Keep
             } else {
                 OnLoss::Stop

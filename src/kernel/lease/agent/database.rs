@@ -85,6 +85,9 @@ pub(super) struct Server {
     /// The time of the other agent's last reply, or at which this one last had no reason to ask.
     #[serde(default)]
     pub(super) peer_heard_at: Moment,
+    /// Whether the controllers have disowned this process, and granted it nothing since.
+    #[serde(default)]
+    pub(super) is_removed: bool,
     /// Whether the other agent has ever asked or answered this process.
     #[serde(default)]
     pub(super) has_met_peer: bool,
@@ -250,6 +253,8 @@ impl AgentGroup {
         let (running, is_left_alone) = (self.running_hook(), self.is_left_alone());
         self.review_first_bound(now);
         let vouching = self.vouching();
+        // A guarantee binds the primary to its lease again.
+        let may_offer = !self.hold.is_alone() || self.has_fresh_lease(now);
         let Some(server) = &mut self.server else { return };
         let (role, is_silent, has_primary) =
             (server.role(running), server.is_silent(now), server.has_primary());
@@ -289,7 +294,7 @@ impl AgentGroup {
                         settings,
                     ) => match settings {
                         Some((entry, database)) => {
-                            guarantor.review(database, entry.length, seq, now)
+                            guarantor.review(database, entry.length, seq, may_offer, now)
                         }
                         None => guarantor.withdraw(seq),
                     },
@@ -333,6 +338,25 @@ impl AgentGroup {
             Phase::Starting { .. } | Phase::Stopping { .. } => {}
         }
         self.set_deadline();
+        self.hold.set_alone(self.may_run_alone());
+    }
+
+    /// Returns whether the lease is being renewed, and lasts beyond the next renewal.
+    fn has_fresh_lease(&self, now: Moment) -> bool {
+        let (Some(server), Some(entry)) = (&self.server, &self.entry) else { return false };
+        server.granted_at.is_some_and(|at| now.since(at) < entry.renew * 2)
+            && self.hold.granted_until().is_some_and(|it| now + entry.stop + entry.renew < it)
+    }
+
+    /// Returns whether the primary needs no lease: without a guarantee, nothing takes over unasked.
+    fn may_run_alone(&self) -> bool {
+        let (Some(server), Some(entry)) = (&self.server, &self.entry) else { return false };
+        // Only a watchdog's own renewals keep it from resetting the host.
+        entry.database.as_ref().is_some_and(|it| it.may_run_alone)
+            && server.guarantor.as_ref().is_some_and(Guarantor::has_ended)
+            && server.local.duty == Duty::Sole
+            && !server.is_removed
+            && !self.watched
     }
 
     /// Makes the lease end when the guarantee requires it.

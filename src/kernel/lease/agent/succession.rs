@@ -111,6 +111,7 @@ impl AgentGroup {
             return false;
         }
         self.hold.adopt(record.epoch, record.ends, record.stop);
+        self.hold.set_alone(record.stopped_by > record.ends);
         (self.cleared, self.inherits_processes) = (true, record.has_processes);
         // A restart must not make a broken service look well.
         self.check_failures = record.check_failures.map_or(0, NonZeroU32::get);

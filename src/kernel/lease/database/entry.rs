@@ -52,6 +52,9 @@ pub struct DatabaseEntry {
     /// no standby follows it yet. Since ruleset 15.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub has_first_bound: bool,
+    /// Whether a primary may outlast its lease once the log has recorded that it gives no guarantee. Since ruleset 15.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub may_run_alone: bool,
     /// The promotions before this lease. Since ruleset 14.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub promotions: Option<Promotions>,

@@ -144,6 +144,8 @@ pub(crate) struct Guarantor {
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
     others: BTreeMap<ServiceName, OtherStore>,
     guarantee: Guarantee,
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    has_ended: bool,
     /// A time before the first write under this lease, if the other plane has all earlier ones. It stands in
     /// for a covered sample until there is one.
     #[serde(default, skip_serializing_if = "Option::is_none")]
@@ -162,6 +164,7 @@ impl Guarantor {
             first: Progress::default(),
             others: BTreeMap::new(),
             guarantee: Guarantee::None,
+            has_ended: false,
             began: None,
             primary_loses: false,
             standby_loses: false,
@@ -211,6 +214,9 @@ impl Guarantor {
         if let Some(limit) = self.binding().or(synchronous) {
             next.guarantee = Guarantee::Withdrawn { limit, after: 0 };
         }
+        if self.has_ended {
+            (next.guarantee, next.has_ended) = (Guarantee::None, true);
+        }
         next
     }
 
@@ -220,6 +226,11 @@ impl Guarantor {
             Guarantee::None => None,
             Guarantee::Given(limit) | Guarantee::Withdrawn { limit, .. } => Some(limit),
         }
+    }
+
+    /// Returns whether the log is known to hold no guarantee for this epoch.
+    pub(crate) const fn has_ended(&self) -> bool {
+        self.has_ended
     }
 
     pub(crate) const fn is_withdrawing(&self) -> bool {
@@ -341,6 +352,7 @@ impl Guarantor {
         database: &DatabaseEntry,
         lease: Duration,
         seq: u64,
+        may_give: bool,
         now: Moment,
     ) {
         let max_loss = database.max_loss;
@@ -353,10 +365,11 @@ impl Guarantor {
                 self.withdraw(seq);
             }
         } else if possible
+            && may_give
             && self.is_close(max_loss, lease, now)
             && self.binding().is_none_or(|limit| limit == max_loss)
         {
-            self.guarantee = Guarantee::Given(max_loss);
+            (self.guarantee, self.has_ended) = (Guarantee::Given(max_loss), false);
         }
     }
 
@@ -373,11 +386,13 @@ impl Guarantor {
     /// Records that the log has accepted `report`.
     pub(crate) fn accepted(&mut self, report: &DatabaseReport) {
         let withdraws = |it: &ReplicationReport| it.epoch == self.epoch && it.guarantee.is_none();
-        if let Guarantee::Withdrawn { after, .. } = self.guarantee
-            && report.seq > after
-            && report.replication.as_ref().is_some_and(withdraws)
-        {
-            self.guarantee = Guarantee::None;
+        let is_last_word = match self.guarantee {
+            Guarantee::None => true,
+            Guarantee::Withdrawn { after, .. } => report.seq > after,
+            Guarantee::Given(_) => false,
+        };
+        if is_last_word && report.replication.as_ref().is_some_and(withdraws) {
+            (self.guarantee, self.has_ended) = (Guarantee::None, true);
         }
     }
 

@@ -34,7 +34,15 @@ impl GroupLease {
         let trusted = mutants::active(Mutant::M98AccountedFromBackup);
         self.seats.retain(|holder, _| holder.plane != standby || trusted);
         let anybody = self.wait_set(&standby).next().is_some();
-        self.fence = Some(Fence { index, plane: standby, epoch, anybody, done: None, restored });
+        self.fence = Some(Fence {
+            index,
+            plane: standby,
+            epoch,
+            anybody,
+            done: None,
+            restored,
+            may_run_alone: false,
+        });
         (self.active, self.last, self.resigned) = (None, epoch, false);
         self.asked.clear();
     }

@@ -27,6 +27,8 @@ pub struct AdvisedSwitch {
     pub is_forced: bool,
     /// Whether more data may be lost than `max_loss` allows.
     pub loses_data: bool,
+    /// Whether the operator must first switch the old primary's host off.
+    pub needs_host_off: bool,
     pub overrides: Vec<RuleName>,
 }
 
@@ -38,12 +40,20 @@ impl Cure {
             Self::Thaw(group) => format!("thaw {group}"),
             Self::Include(plane) => format!("include {plane}"),
             Self::Acknowledge(alarm) => format!("ack {alarm}"),
-            Self::Switch(AdvisedSwitch { group, to, is_forced, loses_data, overrides }) => {
+            Self::Switch(AdvisedSwitch {
+                group,
+                to,
+                is_forced,
+                loses_data,
+                needs_host_off,
+                overrides,
+            }) => {
                 let forced = if *is_forced { " --forced" } else { "" };
                 let loss = if *loses_data { " --accept-loss any" } else { "" };
+                let off = if *needs_host_off { " --host-is-off" } else { "" };
                 let rules: String =
                     overrides.iter().map(|it| format!(" --override {it}")).collect();
-                format!("switch {group} --to {to}{forced}{loss}{rules}")
+                format!("switch {group} --to {to}{forced}{loss}{off}{rules}")
             }
         };
         // No name contains a space.
@@ -125,6 +135,7 @@ impl Ledger {
             to: to.clone(),
             is_forced: kind == Kind::Forced,
             loses_data: loss.is_some(),
+            needs_host_off: kind == Kind::Forced && self.needs_host_off(group, to),
             overrides,
         })
     }

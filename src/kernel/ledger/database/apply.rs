@@ -8,6 +8,7 @@ use biplane_model::{
     Stamp, reasons,
 };
 
+use super::alone::review_lone_primary;
 use super::kept::is_about_kept;
 use super::members::Claim;
 use super::order::{leave_maintenance, review_order};
@@ -206,6 +207,7 @@ pub(crate) fn report(
     let has_members = ledger.has_members(&group);
     let has_reply = reply.is_some() && ledger.has(Ruleset::V15);
     let claims = has_members && report.replication.is_some();
+    review_lone_primary(ledger, &group, &report);
     change(ledger, entry, &group, |status| {
         let was_electing = status
             .server(&report.plane)

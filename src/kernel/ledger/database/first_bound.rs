@@ -38,6 +38,10 @@ impl DatabaseStatus {
                 .is_some_and(|it| it.report.guarantee.is_some() && it.report.age_ms.is_some())
     }
 
+    pub(super) fn has_implied_bound(&self) -> bool {
+        self.first_bound.as_ref().is_some_and(|it| it.is_implied)
+    }
+
     /// Returns the plane whose agent has given the guarantee in force.
     pub(super) fn guaranteeing_plane(&self) -> Option<&PlaneName> {
         let new = self.first_bound.as_ref().map(|it| &it.plane);

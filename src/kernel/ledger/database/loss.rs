@@ -232,6 +232,11 @@ impl Ledger {
     pub(crate) fn against_promotion(&self, switchover: &Switchover) -> Option<Reason> {
         let Switchover { group, to, handover, .. } = switchover;
         let (settings, _) = self.database(group)?;
+        if let Some(other) = self.silent_since_restore(group, to)
+            && !handover.is_host_off
+        {
+            return Some(reasons::data_primary_may_run(other));
+        }
         let loss = self.data_loss(group, to)?;
         let is_allowed = if switchover.graceful() {
             loss.is_within(MaxLoss::None)

@@ -1,10 +1,11 @@
 //! The databases of exclusive groups: their agents' reports, and what a switchover would lose.
 
+pub(super) mod alone;
 pub(super) mod apply;
 pub(super) mod catch_up;
 pub(super) mod failed;
 pub(super) mod files;
-pub(super) mod first_bound;
+mod first_bound;
 mod kept;
 pub(super) mod loss;
 pub(super) mod members;

@@ -297,10 +297,22 @@ pub(crate) fn fence_group(
     if ledger.last_tenure(group).is_some_and(|lease| lease.fence_standing().is_some()) {
         return Ok(());
     }
+    let may_run_alone = ledger.may_run_alone(group);
     change_lease(&mut ledger.leases, entry, group, |lease| lease.fence(index))?;
+    set_lone_primary(ledger, group, may_run_alone);
     ledger.routing.revise(index);
     entry.applied.push(Applied::Waits(group.clone(), index));
     Ok(())
+}
+
+/// Sets whether the group's fence waits for a lone primary.
+pub(crate) fn set_lone_primary(ledger: &mut Ledger, group: &GroupName, may_run_alone: bool) {
+    let fence = ledger.last_tenure(group).and_then(|it| it.fence_standing());
+    if fence.is_some_and(|it| it.may_run_alone != may_run_alone)
+        && let Some(lease) = ledger.leases.tenure_mut(group)
+    {
+        lease.set_lone_primary(may_run_alone);
+    }
 }
 
 /// Completes the fence and activates `plane` at a new epoch, which is returned.

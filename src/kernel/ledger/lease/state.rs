@@ -21,6 +21,10 @@ store! {
 }
 
 impl LeaseStore {
+    pub(crate) fn tenure_mut(&mut self, group: &GroupName) -> Option<&mut GroupLease> {
+        Arc::make_mut(&mut self.tenures).get_mut(group).map(Arc::make_mut)
+    }
+
     /// Drops the unconfirmed stops that `over` selects, because those services are considered
     /// stopped. Returns whether there were any.
     pub(super) fn clear_unconfirmed_stops(

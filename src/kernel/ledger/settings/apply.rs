@@ -14,6 +14,7 @@ use super::succession::{Succession, emit_group_changes};
 use super::unproven::mark_unproven;
 use crate::ledger::approval::apply::{drop_asks_of_gone_groups, void_proposals};
 use crate::ledger::author::shortened;
+use crate::ledger::database::alone::remember_lone_primaries;
 use crate::ledger::drill::schedule::configure_schedules;
 use crate::ledger::freeze::apply::configure_freezes;
 use crate::ledger::lease::exclusivity::{leases_bar, open_anew};
@@ -166,6 +167,7 @@ pub(crate) fn take_config(
     mark_unproven(ledger, &change);
     let group_changes = change.hand_over(ledger, entry.index);
     ledger.votes.forget_observers(&old, &new);
+    remember_lone_primaries(ledger, &new);
     ledger.settings.replace(Arc::clone(&new));
     ledger.groups.configure(&new);
     ledger.routing.revise(entry.index);

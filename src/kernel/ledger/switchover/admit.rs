@@ -28,8 +28,15 @@ impl Ledger {
     pub fn against_switch(&self, command: &SwitchCommand, by: Authorization) -> Vec<RefusalReason> {
         let moved = &command.moved;
         let mut against = Vec::new();
+        if command.host_is_off && !self.has(Ruleset::V15) {
+            against.push(RefusalReason::NeedsRuleset(Ruleset::V15.number()));
+        }
+        // One person may move a group that has failed, but a wrong confirmation makes two primaries.
+        let wants_two = self.protected_by_two(&moved.group).next().is_some();
         match by {
-            Authorization::One if self.takes_two(&moved.group) => {
+            Authorization::One
+                if self.takes_two(&moved.group) || (command.host_is_off && wants_two) =>
+            {
                 against.push(RefusalReason::TwoPersons(moved.group.clone()));
             }
             Authorization::One => {}
@@ -68,7 +75,13 @@ pub(crate) fn admit_switch(
     by: Authorization,
 ) -> Result<Switchover, RefusalReason> {
     fail_on_first(ledger.against_switch(command, by))?;
-    admit(ledger, &intent_of(command), &command.by, shortened(command.reason.clone()).into())
+    let mut admitted =
+        admit(ledger, &intent_of(command), &command.by, shortened(command.reason.clone()).into())?;
+    if command.host_is_off {
+        admitted.handover.is_host_off = true;
+        admitted.skipped.push(reasons::skipped_stop_of_host(&admitted.from));
+    }
+    Ok(admitted)
 }
 
 fn intent_of(command: &SwitchCommand) -> Intent {

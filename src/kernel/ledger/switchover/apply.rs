@@ -14,12 +14,12 @@ use super::kept::SwitchoverKey;
 use super::last_move::keep_last_move;
 use super::passed_over::passed_over_by;
 use super::step::Transition;
-use super::user_hold::{pass_hold_on, release_users};
+use super::user_hold::{hold_users_in_failover, pass_hold_on, release_users};
 use super::wake::wake_for_switchover;
 use crate::ledger::approval::apply::{close_request_on_switchover, end_proposals};
 use crate::ledger::arbiter::steps::{check_holds, check_resume};
 use crate::ledger::drill::status::{drill_leaves_healthy, of_drill};
-use crate::ledger::lease::fence::{fence_group, open_plane, opened_epoch};
+use crate::ledger::lease::fence::{fence_group, open_plane, opened_epoch, set_lone_primary};
 use crate::ledger::lease::unreturned::missing_stop_reports;
 use crate::ledger::outage::months::{begin_outage, detection_times, end_outage};
 use crate::ledger::outage::records::note_switchover;
@@ -206,6 +206,11 @@ pub(super) fn take_step(
                 return Err(RefusalReason::Behind(why));
             }
             fence_group(ledger, entry, group)?;
+            let fence = ledger.tenure(group).and_then(|it| it.fence_standing());
+            if switchover.handover.is_host_off && fence.is_some_and(|it| it.plane != *to) {
+                set_lone_primary(ledger, group, false);
+            }
+            hold_users_in_failover(ledger, entry, &switchover);
             note_votes(ledger, id, question, group);
             let known = ledger.known_lag(group).filter(|known| known.plane == *to).cloned();
             ledger.switchovers.change(id, |s| s.handover.known_lag = known);

@@ -73,6 +73,9 @@ pub struct SwitchCommand {
     /// For a forced switchover, how much of the source's writes may be lost. Since ruleset 4.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub accept_loss: Option<AcceptedLoss>,
+    /// For a forced switchover, whether the operator confirms that the source's host is off. Since ruleset 15.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub host_is_off: bool,
     /// The safety rules (configured limits on where groups may run) that the switchover ignores.
     /// Since ruleset 6.
     #[serde(default, skip_serializing_if = "BTreeSet::is_empty")]

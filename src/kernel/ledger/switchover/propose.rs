@@ -37,8 +37,9 @@ pub(crate) fn propose(
     }
     let open = ledger.approvals.live_proposals().find(|(ask, _)| ask.group == group);
     if let Some((ask, known)) = open.map(|(ask, known)| (ask.id, Arc::clone(known))) {
-        let rest =
-            |it: &SwitchCommand| (it.kind, it.moved.clone(), it.accept_loss, it.overrides.clone());
+        let rest = |it: &SwitchCommand| {
+            (it.kind, it.moved.clone(), it.accept_loss, it.host_is_off, it.overrides.clone())
+        };
         // The same request again is a retry. A different one replaces the open proposal.
         // So does any request of an operator, if the open one is a proposer's.
         let outranks = known.switch.proposer && !switch.proposer;

@@ -1,4 +1,4 @@
-//! Makes users wait at the gateways while planned work would fail their requests. Since ruleset 14.
+//! Makes users wait at the gateways while a move or planned work would fail their requests. Since ruleset 14.
 
 use std::collections::BTreeMap;
 
@@ -7,7 +7,7 @@ use biplane_model::{EngineKind, GroupName, SwitchoverId, UserHold, whole_ms};
 use super::follows::follow_leaders;
 use crate::lease::{GroupLease, ProcessReport, ProcessState};
 use crate::ledger::state::Entry;
-use crate::ledger::{Applied, Ledger, Withdrawal, limits};
+use crate::ledger::{Applied, Ledger, Ruleset, Withdrawal, limits};
 use crate::switchover::{HeldUsers, HoldStage, State, Step, Switchover};
 
 impl Ledger {
@@ -24,6 +24,14 @@ impl Ledger {
         }
         let groups = self.config().into_iter().flat_map(|config| &config.groups);
         groups.filter(|(_, it)| it.needed().any(|it| it == moving)).map(|(name, _)| name).collect()
+    }
+
+    /// Returns whether a move of the group must also start an application, or copy files.
+    fn needs_long_hold(&self, group: &GroupName) -> bool {
+        let copies_files = self
+            .database(group)
+            .is_some_and(|(it, _)| it.stores().any(|(_, it)| it.engine == EngineKind::Files));
+        copies_files || self.processes_stopped_by(group).next().is_some()
     }
 
     /// Returns the switchovers for which users wait.
@@ -81,11 +89,7 @@ pub(crate) fn hold_users(
         return;
     }
     let index = before.map_or(entry.index, |it| it.index);
-    let group = &switchover.group;
-    let copies_files = ledger
-        .database(group)
-        .is_some_and(|(it, _)| it.stores().any(|(_, it)| it.engine == EngineKind::Files));
-    let is_long = copies_files || ledger.processes_stopped_by(group).next().is_some();
+    let is_long = ledger.needs_long_hold(&switchover.group);
     let (at, wall) = (ledger.time, ledger.wall);
     ledger.switchovers.change(id, |it| {
         it.handover.held_users = Some(HeldUsers { index, stage, is_long });
@@ -95,6 +99,20 @@ pub(crate) fn hold_users(
     });
     ledger.routing.revise(entry.index);
     entry.applied.push(Applied::Switchover(id));
+}
+
+/// Makes users wait from the fence of a failover on, because no plane could serve them. Since ruleset 15.
+pub(super) fn hold_users_in_failover(ledger: &mut Ledger, entry: &Entry, switchover: &Switchover) {
+    if !ledger.has(Ruleset::V15)
+        || !switchover.kind.by_ballots()
+        || switchover.handover.held_users.is_some()
+    {
+        return;
+    }
+    let is_long = ledger.needs_long_hold(&switchover.group);
+    let held = HeldUsers { index: entry.index, stage: HoldStage::Own, is_long };
+    ledger.switchovers.change(switchover.id, |it| it.handover.held_users = Some(held));
+    ledger.routing.revise(entry.index);
 }
 
 /// Lets the users of a group's exclusive followers wait on, while those start on its new plane.

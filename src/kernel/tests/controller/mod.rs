@@ -332,6 +332,7 @@ fn switch(name: &str, to: Option<&str>, kind: SwitchKind) -> SwitchRequest {
         reason: "test".to_owned(),
         idempotency_key: None,
         accept_loss: None,
+        host_is_off: false,
         overrides: Arc::default(),
         proposed: false,
         proposer: false,

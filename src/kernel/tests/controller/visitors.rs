@@ -252,6 +252,7 @@ fn observer_impersonating_member_is_rejected() {
         kind: Kind::Forced,
         idempotency: None,
         accept_loss: None,
+        host_is_off: false,
         overrides: BTreeSet::new(),
         proposer: false,
         reason: String::new(),

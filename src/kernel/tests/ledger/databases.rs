@@ -1,5 +1,6 @@
 //! Tests of databases: which reports let a switchover stop the primary and promote the standby.
 
+mod alone;
 mod applications;
 mod members;
 mod moves;

@@ -239,6 +239,7 @@ impl TestLedger {
             reason: "test".to_owned(),
             idempotency: None,
             accept_loss: None,
+            host_is_off: false,
             overrides: BTreeSet::new(),
             proposer: false,
         }

@@ -125,6 +125,7 @@ fn switch() -> impl Strategy<Value = Command> {
             moved,
             reason: String::new(),
             accept_loss: None,
+            host_is_off: false,
             overrides: BTreeSet::new(),
             proposer: false,
             idempotency: k.map(|k| (k.to_string(), (counter % 2).to_string())),

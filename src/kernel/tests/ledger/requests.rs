@@ -122,6 +122,7 @@ fn freeze_and_switch_are_refused_before_configuration() {
         reason,
         idempotency: None,
         accept_loss: None,
+        host_is_off: false,
         overrides: BTreeSet::new(),
         proposer: false,
     };

@@ -55,7 +55,7 @@ fn restore_of_backup_whose_time_is_ahead_raises_ruleset_to_allow_rewind() {
     assert_eq!(book.ledger.wall(), to);
 }
 
-fn certify_restore(book: &mut TestLedger, by: &str) -> AskId {
+pub(super) fn certify_restore(book: &mut TestLedger, by: &str) -> AskId {
     book.counter += 1;
     let request = key(1, book.counter);
     let by = by.to_owned();

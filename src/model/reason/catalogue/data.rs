@@ -7,9 +7,13 @@ catalogue! {
     data_advice_accept_loss(to, id, limit) =
         "the switchover continues when {to} is known to have the data; or accept the loss: `biplane switchover skip {id} \
          --accept-loss {limit}`";
+    data_advice_host_off(group, from, to) =
+        "start the agent on {from}; or switch its host off, and run `biplane switch {group} --to {to} --forced --accept-loss any --host-is-off`";
     data_agent_silent(name, plane) = "the agent on {plane} has stopped reporting on {name}";
     data_agent_unreachable(agent, host, name) =
         "agent {agent} on {host} has stopped reporting. If {name} is the primary there, it stops when its lease ends. \
+         Restart the agent; if it is running, its log says why the controllers do not hear it"
+        => "agent {agent} on {host} has stopped reporting. If {name} is a primary with a guarantee there, it stops when its lease ends. \
          Restart the agent; if it is running, its log says why the controllers do not hear it";
     data_agents_apart(primary, standby, address) =
         "{standby} streams, but the agent on {primary} has no position from it: check that it reaches the agent at {address}";
@@ -31,6 +35,8 @@ catalogue! {
     data_group_held(group, why, loss, to) =
         "{group} is not moved: {why}[; {loss}]; to accept the loss: `biplane switch {group} --to {to} --forced \
          --accept-loss any`";
+    data_held_by_lone_primary(group, why, advice) =
+        "{group} is not moved: {why}; its primary may still be writing: {advice}";
     data_home_recovered(to, healthy_ms) = "{to} has been healthy for {healthy_ms:span}";
     data_loss_bounded(bound, estimate_ms) =
         "the move loses at most the writes of the last {bound}[, by the last known lag about {estimate_ms:span}]";
@@ -46,6 +52,8 @@ catalogue! {
         => "no agent has run the primary of {name} on {plane} yet[ ({note})]: run `biplane database check /etc/biplane/agent.toml` there, \
          and start the agent; if the primary is on the other plane, switch the group there";
     data_not_streaming(name, standby, primary) = "{name} on {standby} is not connected to the primary on {primary}";
+    data_primary_may_run(plane) =
+        "a primary on {plane} may run on without its lease, because no guarantee is known, and its agent has not confirmed a stop";
     data_server_note(why, note) = "{why}[ ({note})]";
     data_standby_behind(name, standby, lag_ms, address) =
         "{name} on {standby} is {lag_ms:span} behind, or the primary's agent does not reach the agent at {address}";

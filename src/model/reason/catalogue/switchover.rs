@@ -43,6 +43,8 @@ catalogue! {
     skipped_flap_limit() = "flap limit of the target";
     skipped_rule(rule) = "rule {rule}";
     skipped_start_report() = "the word of a holder that it acts" => "confirmation that the service has started";
+    skipped_stop_of_host(plane) =
+        "the stop on {plane}, whose host is confirmed to be off";
     skipped_stop_report(name, host) = "the word of {name} on {host} that it had stopped"
         => "confirmation that {name} on {host} has stopped";
     skipped_target_verdict() = "target verdict";

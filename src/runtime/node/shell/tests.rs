@@ -219,6 +219,7 @@ fn plane_of(view: &View) -> Option<&str> {
 async fn switch(shell: &Shell, kind: SwitchKind) -> Response {
     let request = SwitchRequest {
         accept_loss: None,
+        host_is_off: false,
         overrides: Arc::default(),
         proposed: false,
         proposer: false,

@@ -17,7 +17,7 @@ use crate::scenario::words::{
 const STAY: Micros = 5 * SECOND;
 
 pub(super) const VERB: Verb = Verb {
-    usage: "[ask WHO] switch GROUP [to P] [forced [losing TIME|any]] · propose GROUP [to P] [as proposer] · retry · skip [losing TIME|any] · abort · pause · resume · freeze GROUP|all · thaw GROUP|all · drain P · undrain P · \
+    usage: "[ask WHO] switch GROUP [to P] [forced [losing TIME|any] [host-is-off]] · propose GROUP [to P] [as proposer] · retry · skip [losing TIME|any] · abort · pause · resume · freeze GROUP|all · thaw GROUP|all · drain P · undrain P · \
             drill GROUP [outage|controllers|dry-run|errors|delay] [for TIME] · drill site P for TIME · abort drill · evacuate P [watched] · abort evacuation [back] · shift GROUP for TIME · pause|resume|skip|abort shift · approve|deny [own] · remove agent N · rejoin · configure N · read · read WHO",
     read,
     write,
@@ -41,6 +41,10 @@ fn read(words: &[&str]) -> Option<Result<Action, String>> {
 }
 
 fn read_operation(words: &[&str]) -> Option<Result<ClientOperation, String>> {
+    let (words, is_host_off) = match words {
+        [rest @ .., "host-is-off"] => (rest, true),
+        _ => (words, false),
+    };
     let (words, loss) = match words {
         [rest @ .., "losing", loss] => match loss.parse::<AcceptedLoss>() {
             Ok(loss) => (rest, Some(loss)),
@@ -58,6 +62,9 @@ fn read_operation(words: &[&str]) -> Option<Result<ClientOperation, String>> {
     if loss.is_some() && !forced && words != ["skip"] {
         return Some(Err("`losing` works only with `forced` or `skip`".to_owned()));
     }
+    if is_host_off && !forced {
+        return Some(Err("`host-is-off` works only with `forced`".to_owned()));
+    }
     if let [word] = words
         && let Ok(what) = word.parse::<Intervention>()
     {
@@ -70,11 +77,16 @@ fn read_operation(words: &[&str]) -> Option<Result<ClientOperation, String>> {
     };
     let drain = |name: &str, on| plane_name(name).map(|plane| ClientOperation::Drain { plane, on });
     Some(match words {
-        ["switch", name] => {
-            group(name).map(|group| ClientOperation::Switch { group, to: None, forced, loss })
-        }
-        ["switch", name, "to", to] => both(group(name), plane_name(to))
-            .map(|(group, to)| ClientOperation::Switch { group, to: Some(to), forced, loss }),
+        ["switch", name] => group(name).map(|group| ClientOperation::Switch {
+            group,
+            to: None,
+            forced,
+            loss,
+            is_host_off,
+        }),
+        ["switch", name, "to", to] => both(group(name), plane_name(to)).map(|(group, to)| {
+            ClientOperation::Switch { group, to: Some(to), forced, loss, is_host_off }
+        }),
         ["freeze", name] => freeze(name, true),
         ["thaw", name] => freeze(name, false),
         ["drain", name] => drain(name, true),
@@ -161,10 +173,11 @@ fn write(action: &Action) -> Option<String> {
         ClientOperation::Rejoin => "rejoin".to_owned(),
         ClientOperation::Read => "read".to_owned(),
         ClientOperation::Intervene { what, loss } => format!("{what}{}", losing(*loss)),
-        ClientOperation::Switch { group, to, forced, loss } => {
+        ClientOperation::Switch { group, to, forced, loss, is_host_off } => {
             let to = to.as_ref().map_or_else(String::new, |to| format!(" to {to}"));
             let forced = if *forced { " forced" } else { "" };
-            format!("switch {group}{to}{forced}{}", losing(*loss))
+            let off = if *is_host_off { " host-is-off" } else { "" };
+            format!("switch {group}{to}{forced}{}{off}", losing(*loss))
         }
         ClientOperation::Freeze { groups, on } => {
             let verb = if *on { "freeze" } else { "thaw" };

@@ -106,7 +106,8 @@ impl Script<'_> {
         self.ask_leader(at, drain(self, true));
         let group = group("shop");
         let to = Some(self.plane_name(plane));
-        let operation = ClientOperation::Switch { group, to, forced: false, loss: None };
+        let operation =
+            ClientOperation::Switch { group, to, forced: false, loss: None, is_host_off: false };
         self.ask(at + rng.between(100 * MS, 300 * MS), ProcessSelector::Follower, operation);
         self.ask_leader(at + rng.between(400 * MS, 700 * MS), drain(self, false));
         self.put(at + 4 * SECOND, Action::Double { frames, twice: 0, within: 0 });

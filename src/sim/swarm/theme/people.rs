@@ -138,8 +138,13 @@ impl Script<'_> {
             }
             6 => self.switch(at),
             7 => {
-                let operation =
-                    ClientOperation::Switch { group: shop, to: None, forced: true, loss: None };
+                let operation = ClientOperation::Switch {
+                    group: shop,
+                    to: None,
+                    forced: true,
+                    loss: None,
+                    is_host_off: false,
+                };
                 self.ask_leader(at, operation);
             }
             8 => {
@@ -168,7 +173,13 @@ impl Script<'_> {
         // Return the group to its preferred plane, in case it failed over.
         let home = Some(self.plane_name(0));
         let group = group("shop");
-        let back = ClientOperation::Switch { group, to: home, forced: false, loss: None };
+        let back = ClientOperation::Switch {
+            group,
+            to: home,
+            forced: false,
+            loss: None,
+            is_host_off: false,
+        };
         self.ask_leader(dies + lasts + 3 * SECOND, back);
         self.struck += 1;
         dies + lasts + 4 * SECOND - at

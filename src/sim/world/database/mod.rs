@@ -339,6 +339,7 @@ impl Holders {
             return true;
         }
         let open = it.database.servers[plane].is_running() && !host.sleeps(env.now);
-        open && env.now < it.sites[plane].ready_at + UNREADY_GRACE
+        let is_broken = agent.is_some_and(|agent| agent.has_broken_application(&it.group));
+        open && !is_broken && env.now < it.sites[plane].ready_at + UNREADY_GRACE
     }
 }

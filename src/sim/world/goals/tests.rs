@@ -22,6 +22,7 @@ fn switch() -> ClientOperation {
         to: Some(plane("west")),
         forced: true,
         loss: None,
+        is_host_off: false,
     }
 }
 

@@ -35,7 +35,13 @@ fn world_of(shape: Shape, actions: impl IntoIterator<Item = (Micros, Action)>) -
 }
 
 fn switch() -> ClientOperation {
-    ClientOperation::Switch { group: group("shop"), to: None, forced: false, loss: None }
+    ClientOperation::Switch {
+        group: group("shop"),
+        to: None,
+        forced: false,
+        loss: None,
+        is_host_off: false,
+    }
 }
 
 #[test]

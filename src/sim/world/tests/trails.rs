@@ -110,6 +110,7 @@ fn used() -> (World, Box<dyn Oracle>) {
         to: Some(plane("west")),
         forced: false,
         loss: None,
+        is_host_off: false,
     };
     world.act_at(6 * SECOND, ask(0, switch));
     world.act_at(

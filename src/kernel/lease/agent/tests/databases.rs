@@ -43,6 +43,7 @@ impl Host {
         let database = DatabaseEntry {
             kept: None,
             has_first_bound: false,
+            may_run_alone: false,
             promotions: None,
             catch_up: None,
             others: BTreeMap::new(),

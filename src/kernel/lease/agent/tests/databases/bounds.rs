@@ -71,3 +71,48 @@ fn new_primary_stops_within_max_loss_if_its_withdrawal_is_not_logged() {
     host.pass(2_000);
     assert!(!host.writes());
 }
+
+/// Returns a primary whose standby's site is lost, and that may run alone.
+fn without_standby() -> Host {
+    let mut host = Host::primary(TEN_SECONDS);
+    host.entry.database.as_mut().unwrap().may_run_alone = true;
+    host.put(AgentInput::Followed([(shop(), host.entry.clone())].into()));
+    host.peer_answers = false;
+    host
+}
+
+#[test]
+fn primary_outlasts_its_lease_only_after_its_withdrawal_is_logged() {
+    for (logged_for, writes) in [(2_000, false), (8_000, true)] {
+        let mut host = without_standby();
+        host.pass(logged_for);
+        host.lose_controllers();
+        host.pass(60_000);
+        assert_eq!(host.writes(), writes);
+        host.restart(host.agent.lease_record(&shop()));
+        host.pass(60_000);
+        assert_eq!(host.writes(), writes);
+    }
+}
+
+#[test]
+fn lone_primary_needs_its_lease_again_with_a_new_guarantee_and_obeys_a_fence() {
+    let mut host = without_standby();
+    host.pass(8_000);
+    host.peer_answers = true;
+    host.pass(2_000);
+    assert_eq!(host.guarantee(), Some(TEN_SECONDS));
+    host.peer_answers = false;
+    host.lose_controllers();
+    host.pass(5_000);
+    assert!(!host.writes());
+
+    let mut host = without_standby();
+    host.pass(8_000);
+    host.lose_controllers();
+    host.pass(60_000);
+    (host.entry.plane, host.entry.fence) =
+        (None, Some(FenceEntry { index: 9, plane: plane("east") }));
+    host.put(AgentInput::Followed([(shop(), host.entry.clone())].into()));
+    assert!(!host.writes());
+}
