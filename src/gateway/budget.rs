@@ -99,6 +99,8 @@ pub(super) struct Budget {
     connections_opened: AtomicU64,
     is_crowded: Notify,
     shortage: Mutex<Option<Shortage>>,
+    /// The share that has last grown although it must give way.
+    greedy: Mutex<Weak<Share>>,
 }
 
 fn lock<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
@@ -107,7 +109,7 @@ fn lock<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
 
 impl Budget {
     pub(super) fn new(memory: MemoryLimit) -> Arc<Self> {
-        let (charged, in_sockets, shares, connections_opened, is_crowded, shortage) =
+        let (charged, in_sockets, shares, connections_opened, is_crowded, shortage, greedy) =
             Default::default();
         Arc::new(Self {
             memory,
@@ -117,6 +119,7 @@ impl Budget {
             connections_opened,
             is_crowded,
             shortage,
+            greedy,
         })
     }
 
@@ -127,6 +130,16 @@ impl Budget {
 
     fn memory_used(&self) -> usize {
         self.charged.load(Relaxed) + self.in_sockets.load(Relaxed)
+    }
+
+    /// Returns the charges that will last. The transfers of one address can grow past the whole reserve before they are cut.
+    fn lasting_charges(&self) -> usize {
+        let charged = self.charged.load(Relaxed);
+        if charged <= self.memory_room().crowded() {
+            return charged;
+        }
+        let greedy = lock(&self.greedy).upgrade();
+        charged.saturating_sub(greedy.map_or(0, |it| it.held(Resource::Memory)))
     }
 
     pub(super) fn is_short_of_memory(&self) -> bool {
@@ -291,7 +304,7 @@ impl Share {
         let room = self.budget.memory_room();
         // Sockets fill between two readings. Those who hold little need not wait until they are cut.
         let used = self.budget.memory_used().min(room.crowded());
-        self.may_take(Resource::Memory, room, used.max(self.budget.charged.load(Relaxed)))
+        self.may_take(Resource::Memory, room, used.max(self.budget.lasting_charges()))
     }
 }
 
@@ -365,6 +378,7 @@ impl Charge {
         budget.is_crowded.notify_one();
         let gives_way = room.displaces(charged, self.share.held(Resource::Memory));
         if gives_way {
+            *lock(&budget.greedy) = Arc::downgrade(&self.share);
             self.share.note_shortage(Resource::Memory);
         }
         !gives_way
@@ -382,5 +396,21 @@ impl Drop for Charge {
                 lock(&self.share.cuts).remove(&key);
             }
         }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn address_that_outgrows_the_reserve_locks_out_no_other() {
+        let budget = Budget::new(MemoryLimit::of_bytes(8 << 20));
+        let share = |host: u8| budget.share(Holder::client([192, 0, 2, host].into()));
+        let greedy = Charge::of_buffer(&share(1), 9 << 20);
+        assert!(!greedy.share.has_memory_left() && share(2).has_memory_left());
+        drop(greedy);
+        let _many = Vec::from_iter((10..100).map(|it| Charge::of_buffer(&share(it), 100_000)));
+        assert!(!share(2).has_memory_left(), "nobody is about to give way");
     }
 }

@@ -80,7 +80,12 @@ async function user(localAddress, number) {
   const agent = new https.Agent({ localAddress, secureContext, keepAlive: number % 2 === 0 });
   await pause(20 * number);
   for (let turn = number; Date.now() < end; turn++) {
-    count(await visit(agent, turn % 5 === 0 ? upload.subarray(0, 50_000) : undefined));
+    const [began, body] = [new Date(), turn % 5 === 0 ? upload.subarray(0, 50_000) : undefined];
+    const outcome = await visit(agent, body);
+    count(outcome);
+    if (outcome !== "served") {
+      console.error(`${began.toISOString()} ${localAddress} ${body ? "POST" : "GET"}: ${outcome} after ${Date.now() - began} ms`);
+    }
     await pause(1000);
   }
 }
