@@ -70,6 +70,7 @@ class Hosts(Sites):
             (seed / path).mkdir(parents=True)
         for unit in (ROOT / "config").glob("biplane-*.service"):
             shutil.copy(unit, seed / "usr/lib/systemd/system")
+        (seed / "usr/lib/systemd/system/biplane-node.service").symlink_to("biplane-controller.service")
         for example in "shop", "gitea", "drivers":
             shutil.copytree(ROOT / "config" / example, seed / "usr/share/doc/biplane/examples" / example)
         (seed / "etc/hostname").write_text(f"{site}\n")
