@@ -165,8 +165,10 @@ export function switchTo({ name, plane, exclusive }, to = otherPlane(plane), for
       { name: "approval", type: "checkbox", label: "Ask a second person to approve" },
       { name: "forced", type: "checkbox", label: "Force it", hint: "(skips the prechecks)", value: forced, more: !forced },
       { name: "rules", label: "Safety rules to ignore", hint: "(their names)", more: true },
-      ...(exclusive ? [{ name: "loss", label: "Data loss to accept", hint: "(when forced: 12s, 2m or any)", more: true }] : []),
-      ...(exclusive ? [{ name: "off", type: "checkbox", label: "The old host is off", hint: "(if not, both planes write)", more: true }] : []),
+      ...(exclusive ? [
+        { name: "loss", label: "Data loss to accept", hint: "(when forced: 12s, 2m or any)", more: true },
+        { name: "off", type: "checkbox", label: "The old host is off", hint: "(if not, both planes write)", more: true },
+      ] : []),
     ],
     plan: values => dryRun(request(values)).then(routePlan),
     typed: values => (values.forced || values.rules.trim()) && name,
