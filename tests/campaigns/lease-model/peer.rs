@@ -41,7 +41,7 @@ pub(crate) enum Omission {
     /// A promise lasts only until it is sent.
     WaitForPromise,
     /// The controllers wait out the lease of a primary that runs alone.
-    WaitForLonePrimary,
+    LonePrimary,
 }
 
 /// The model, with its bounds.
@@ -124,7 +124,7 @@ impl State {
     fn is_fence_complete(&self, omission: Option<Omission>) -> bool {
         let Host { hold, stored } = &self.hosts[self.plane];
         let returned = hold.phase() == (Phase::Stopped {}) && *stored >= Some(self.epoch);
-        let expires = self.has_guarantee || omission == Some(Omission::WaitForLonePrimary);
+        let expires = self.has_guarantee || omission == Some(Omission::LonePrimary);
         self.fenced
             && (returned
                 || (expires && self.granted.is_none_or(|at| self.tick >= at + LEASE_TICKS)))

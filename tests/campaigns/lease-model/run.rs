@@ -170,9 +170,7 @@ fn check_promises(all: &[Promises], limit: Duration) -> bool {
         checker
     };
     let mut well = all.iter().all(|model| judge(&search(*model), began.elapsed() < limit));
-    for omission in
-        [Omission::WaitForPromise, Omission::WaitAfterRestart, Omission::WaitForLonePrimary]
-    {
+    for omission in [Omission::WaitForPromise, Omission::WaitAfterRestart, Omission::LonePrimary] {
         let checker = search(Promises { omission: Some(omission), ..ONE_MOVE });
         let found = checker.discovery(ONE_WRITER).is_some();
         println!("  {}", if found { "found" } else { "NOT FOUND" });
