@@ -67,7 +67,8 @@ export async function start() {
     if (who) admit(who);
     else loggedOut(live.refusal);
   } catch (error) {
-    loggedOut(error.status === 401 ? `You were logged out: ${error.detail}.` : error.message);
+    // Why the link or the pass was refused matters more than the end of an older login.
+    loggedOut(live.refusal || (error.status === 401 ? `You were logged out: ${error.detail}.` : error.message));
   }
 }
 

@@ -60,7 +60,14 @@ fn stale_page_disables_actions_and_session_works_on_other_controllers() {
     page.shows("Frozen by admin");
     page.press("Log out");
     page.shows("Log in to Biplane");
+    // The first logout had no quorum. It ends the session at the first controller all the same.
+    page.visit(&format!("https://{}/", world.api_address(first)));
+    page.shows("admin has logged out");
+    page.visit("about:blank");
+    page.wait_until("location.href === 'about:blank'");
+    // The page then tries that session's cookie, whose refusal must not hide what is wrong with the link.
     page.visit(link);
+    page.wait_until("performance.getEntriesByName(`${location.origin}/v1/login`).length === 2");
     page.shows("this link was already used");
     page.logged_no_error(true);
 }
