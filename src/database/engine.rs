@@ -206,6 +206,11 @@ pub trait Engine: fmt::Debug + Send + Sync {
         None
     }
 
+    /// Does what shortens a primary's next `deactivate`, while users are still served. It runs beside the other steps.
+    async fn prepare_move(&self) -> Result<(), EngineError> {
+        Ok(())
+    }
+
     /// Keeps what the agent has created from filling a disk. Unlike `tend`, it also runs in a maintenance.
     async fn enforce_bounds(&self) -> Result<(), EngineError> {
         Ok(())

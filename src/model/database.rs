@@ -236,6 +236,8 @@ pub struct LocalFacts {
     pub is_disk_stuck: bool,
     /// The position that the standby has confirmed to this primary, in the history of the last reading.
     pub confirmed: Option<u64>,
+    /// The log index of the planned move for which this primary has done what shortens its stop.
+    pub prepared_for: Option<u64>,
 }
 
 /// The promotions before the present lease, so that the next history can be numbered above theirs.

@@ -584,7 +584,9 @@ impl RunningAgent {
             let mut state = database.noted_state().await;
             state.concerns.extend(disk.into_iter().chain(units));
             let (local, stores) = (database.local_facts(), database.store_reports());
-            let _ = into.send(AgentInput::ServerRead { group, state, local, stores }).await;
+            let _ = into
+                .send(AgentInput::ServerRead { group, state: Box::new(state), local, stores })
+                .await;
         });
     }
 

@@ -244,9 +244,9 @@ processes other $LONG timed '.'
 
 # These two judge how long users are without service, and how soon an alarm opens.
 part production $ALL alone 'build tools' tests/campaign production quick --binary "$biplane"
-part partial $ALL alone 'build tools' tests/campaign production partial quarter-500/small --binary "$biplane"
+part partial $ALL paired 'build tools' tests/campaign production partial quarter-500/small --binary "$biplane"
 part gitea $ALL alone 'build tools' tests/campaign production gitea quick --moves 2 --binary "$biplane"
-part overlap $ALL alone 'build tools' tests/campaign production overlap planned guard-killed guard-hung program-gone power-loss --binary "$biplane"
+part overlap $ALL paired 'build tools' tests/campaign production overlap planned guard-killed guard-hung program-gone power-loss --binary "$biplane"
 part chaos $ALL timed 'build-campaigns tools' tests/campaign chaos 2 40
 part fence $ALL timed 'build-campaigns tools' tests/campaign fence 4
 part files $ALL timed 'build tools' tests/campaign files scenarios --binary "$biplane"

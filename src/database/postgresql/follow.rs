@@ -60,6 +60,7 @@ impl Server {
             if standby {
                 self.shut_down(STANDBY_SHUTDOWN_TIME).await?;
             } else {
+                self.await_archiver().await;
                 self.halt().await?;
                 self.close_for_good(true)?;
                 if let Err(error) = self.archive_last_segments(&primary).await {

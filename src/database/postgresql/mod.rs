@@ -59,6 +59,7 @@ use std::time::Duration;
 use async_trait::async_trait;
 use biplane_model::{Concern, DatabaseState, Epoch, LocalFacts};
 use tokio::sync::Mutex;
+use tokio::time::Instant;
 
 use self::record::Records;
 use self::state::Observer;
@@ -110,6 +111,8 @@ struct Server {
     /// The end of the WAL before a planned stop whose shutdown has not ended by itself. The standby
     /// may then lack the shutdown's checkpoint, although it has every commit.
     before_unfinished_stop: Mutex<Option<Lsn>>,
+    /// The end of the last checkpoint for a planned move.
+    checkpointed_at: Mutex<Option<Instant>>,
     /// Whether a stop has left the server to send its last WAL.
     is_left_to_drain: AtomicBool,
     /// Whether the server did not answer the last reading of its state.
@@ -148,6 +151,7 @@ impl Postgresql {
             changing_synchronous: Mutex::default(),
             archiving: Mutex::default(),
             before_unfinished_stop: Mutex::default(),
+            checkpointed_at: Mutex::default(),
             is_left_to_drain: AtomicBool::new(false),
             hangs: AtomicBool::new(false),
             confirmed: AtomicU64::new(0),
@@ -214,6 +218,10 @@ impl Engine for Postgresql {
         concerns::of_archiver(&self.0.connect_local().await.ok()?.client, Duration::ZERO)
             .await
             .ok()?
+    }
+
+    async fn prepare_move(&self) -> Result<()> {
+        self.0.prepare_move().await
     }
 
     async fn enforce_bounds(&self) -> Result<()> {

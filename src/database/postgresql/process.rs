@@ -12,6 +12,7 @@ use rustix::io::Errno;
 use rustix::process::{Pid, PidfdFlags, Signal, kill_process, pidfd_open, pidfd_send_signal};
 use serde::{Deserialize, Serialize};
 
+use super::control::ClusterState;
 use super::{Result, Server, files};
 
 /// The names of the server's processes. `setpriv` is about to become `postgres`.
@@ -236,12 +237,26 @@ impl Server {
         )
     }
 
+    /// Returns whether a server that still runs has written the checkpoint of its shutdown. No session outlives that.
+    pub(super) fn has_written_last_record(&self) -> bool {
+        matches!(self.postmaster(), Ok(Some(Postmaster { phase: Phase::Stopping, .. })))
+            && self.control_file().is_ok_and(|it| it.state() == ClusterState::ShutDown)
+    }
+
+    pub(super) fn sends_wal(&self) -> bool {
+        let is_sender = |pid: Pid| title_of(pid).starts_with("walsender ");
+        self.processes(SERVER).map_or(true, |all| all.into_iter().any(is_sender))
+    }
+
     /// Returns whether the server is shutting down, and has no process left that could commit. It starts no new one.
     pub(super) fn is_draining(&self) -> bool {
         let Ok(Some(Postmaster { pid, phase: Phase::Stopping, .. })) = self.postmaster() else {
             return false;
         };
-        self.processes(SERVER)
-            .is_ok_and(|all| all.into_iter().all(|it| it == pid || outlives_clients(&title_of(it))))
+        // The postmaster still starts a process for each connection, only to refuse it.
+        self.has_written_last_record()
+            || self.processes(SERVER).is_ok_and(|all| {
+                all.into_iter().all(|it| it == pid || outlives_clients(&title_of(it)))
+            })
     }
 }

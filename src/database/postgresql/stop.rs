@@ -27,6 +27,16 @@ const PREPARATION_TIME: Duration = Duration::from_secs(1);
 /// Time that a planned stop of PostgreSQL waits for the clean shutdown, before it fences.
 const SHUTDOWN_TIME: Duration = Duration::from_secs(2);
 
+/// Age up to which a checkpoint leaves so little for the shutdown's own that another one would gain nothing.
+const CHECKPOINT_FRESH: Duration = Duration::from_secs(3);
+
+/// Time that a former primary's archiver gets for its last segment. One that is killed may leave half a file.
+const ARCHIVER_TIME: Duration = Duration::from_secs(10);
+
+const ARCHIVE_IS_BEHIND: &str = "
+    SELECT EXISTS (SELECT FROM pg_ls_archive_statusdir() WHERE name LIKE '%.ready')
+           AND current_setting('archive_mode') <> 'off' AS behind";
+
 /// The standby's agent creates its slot just before it restarts the WAL receiver, so an unused slot
 /// means that the present connection is about to end.
 const STANDBY_IS_CONNECTED: &str = "
@@ -36,12 +46,16 @@ const STANDBY_IS_CONNECTED: &str = "
 
 impl Server {
     pub(super) async fn fence(&self) -> Result<()> {
-        if self.is_spared() || self.leave_to_drain().await { Ok(()) } else { self.halt().await }
+        if self.is_spared() || self.leave_to_drain(QUIT_TIME).await {
+            Ok(())
+        } else {
+            self.halt().await
+        }
     }
 
     /// Lets a primary that has lost its clients send the rest of its WAL, and returns whether it does. The next
     /// start or `follow` ends it.
-    async fn leave_to_drain(&self) -> bool {
+    async fn leave_to_drain(&self, systemd_time: Duration) -> bool {
         if self.records.is_set(Flag::Promoting) != Ok(false) || !self.is_draining() {
             return false;
         }
@@ -49,7 +63,7 @@ impl Server {
             // Otherwise systemd might start it again when it has ended.
             let mut stop = tool::command("systemctl");
             stop.args(["--no-ask-password", "--no-block", "stop", "--", unit]);
-            if !matches!(timeout(QUIT_TIME, tool::output(&mut stop)).await, Ok(Ok(_))) {
+            if !matches!(timeout(systemd_time, tool::output(&mut stop)).await, Ok(Ok(_))) {
                 return false;
             }
         }
@@ -67,11 +81,37 @@ impl Server {
         if let Ok(Err(error)) = timeout(PREPARATION_TIME, self.prepare_stop()).await {
             tracing::debug!(%error, "no checkpoint before the shutdown");
         }
-        self.await_shutdown(SHUTDOWN_TIME).await?;
-        if self.postmaster()?.is_none() {
+        self.await_shutdown(SHUTDOWN_TIME, Self::only_archives).await?;
+        if self.postmaster()?.is_none() || self.only_archives() {
             *self.before_unfinished_stop.lock().await = None;
         }
+        if self.only_archives() && self.leave_to_drain(FENCE_TIME).await {
+            return Ok(());
+        }
         self.fence().await
+    }
+
+    /// Returns whether a shutdown has sent the standby its last record. A WAL sender ends when that is confirmed.
+    pub(super) fn only_archives(&self) -> bool {
+        self.has_written_last_record() && !self.sends_wal()
+    }
+
+    /// Lets a stop that has left only the archiver come to its end.
+    pub(super) async fn await_archiver(&self) {
+        let deadline = Instant::now() + ARCHIVER_TIME;
+        while self.only_archives() && Instant::now() < deadline {
+            sleep(POLL).await;
+        }
+    }
+
+    pub(super) async fn prepare_move(&self) -> Result<()> {
+        let session = self.connect_local().await?;
+        session.run("CHECKPOINT").await?;
+        *self.checkpointed_at.lock().await = Some(Instant::now());
+        while session.row(ARCHIVE_IS_BEHIND).await?.is("behind") {
+            sleep(POLL * 5).await;
+        }
+        Ok(())
     }
 
     pub(super) async fn prepare_stop(&self) -> Result<()> {
@@ -79,7 +119,10 @@ impl Server {
         let end = session.row("SELECT pg_current_wal_insert_lsn() AS lsn").await?.get("lsn")?;
         *self.before_unfinished_stop.lock().await = Some(end);
         // This leaves little for the shutdown's own checkpoint, during which writes fail.
-        session.run("CHECKPOINT").await?;
+        let last = self.checkpointed_at.lock().await.take();
+        if last.is_none_or(|at| at.elapsed() > CHECKPOINT_FRESH) {
+            session.run("CHECKPOINT").await?;
+        }
         // A server that shuts down refuses new connections, also those of its standby.
         while !session.row(STANDBY_IS_CONNECTED).await?.is("connected") {
             sleep(POLL).await;
@@ -99,15 +142,19 @@ impl Server {
     /// Asks for a fast shutdown, and halts the server if that takes longer than `time_limit`. It
     /// hangs, for example, while the link to the standby is cut.
     pub(super) async fn shut_down(&self, time_limit: Duration) -> Result<()> {
-        self.await_shutdown(time_limit).await?;
+        self.await_shutdown(time_limit, |_| false).await?;
         self.halt().await
     }
 
-    async fn await_shutdown(&self, time_limit: Duration) -> Result<()> {
+    async fn await_shutdown(
+        &self,
+        time_limit: Duration,
+        is_enough: fn(&Self) -> bool,
+    ) -> Result<()> {
         if let Some(postmaster) = self.postmaster()? {
             self.signal(postmaster.pid, SERVER, Signal::INT);
             let deadline = Instant::now() + time_limit;
-            while self.postmaster()?.is_some() && Instant::now() < deadline {
+            while self.postmaster()?.is_some() && !is_enough(self) && Instant::now() < deadline {
                 sleep(POLL).await;
             }
         }

@@ -27,8 +27,8 @@ use raft::{RawNode, Ready, SnapshotStatus};
 use super::log::{MemoryLog, from_entry, from_snapshot};
 use super::record::{HardState, LogEntry, PersistBatch, Recovered, SnapshotRecord};
 use super::{
-    ConsensusError, ConsensusOutput, ConsensusSettings, NotProposed, ReadContext, WireError, admit,
-    codec, election, limits,
+    ConsensusError, ConsensusOutput, ConsensusSettings, NotProposed, ReadContext, ReadNote,
+    WireError, admit, codec, election, limits,
 };
 
 /// The second half of a `Ready`, which waits for the disk.
@@ -185,6 +185,10 @@ impl Consensus {
             self.ask_rival_again(&message);
             return Ok(());
         }
+        if message.get_msg_type() == pb::MessageType::MsgReadIndex {
+            let note = message.entries.first().and_then(|it| ReadContext::note_in(&it.data));
+            self.outputs.push_back(ConsensusOutput::ReadAsked(note));
+        }
         // Raft refuses stale and foreign responses. That is harmless and needs no reply.
         let _ = self.raw.step(message);
         Ok(())
@@ -237,16 +241,25 @@ impl Consensus {
 
     /// Starts a read round (ReadIndex). It may be lost silently, so the caller must time out and
     /// retry with a new context.
-    pub fn read_index(&mut self, context: ReadContext) {
+    pub fn read_index(&mut self, context: ReadContext, note: ReadNote) {
         self.settled = false;
         if self.has_room_for_reads() {
-            self.raw.read_index(context.to_bytes());
+            self.outputs.push_back(ConsensusOutput::ReadAsked(Some(note)));
+            self.raw.read_index(context.to_bytes(note));
         }
     }
 
     /// Transfers leadership to the most up-to-date follower that was recently heard from. Returns
     /// `false` if there is none, if this member does not lead, or if a transfer is in progress.
     pub fn transfer_leadership(&mut self) -> bool {
+        self.transfer_leadership_among(|_| true)
+    }
+
+    /// Like [`Self::transfer_leadership`], among the followers for which `may_lead` holds.
+    pub(crate) fn transfer_leadership_among(
+        &mut self,
+        may_lead: impl Fn(MemberId) -> bool,
+    ) -> bool {
         self.settled = false;
         if !self.is_leader() || self.is_handing_over() {
             return false;
@@ -256,7 +269,7 @@ impl Consensus {
         let best = prs
             .iter()
             .filter(|(id, _)| **id != me && prs.conf().voters().contains(**id))
-            .filter(|(id, _)| self.is_recently_active(**id))
+            .filter(|(id, _)| self.is_recently_active(**id) && may_lead(MemberId(**id)))
             .map(|(id, progress)| (progress.matched, std::cmp::Reverse(*id)))
             .max();
         let Some((_, std::cmp::Reverse(to))) = best else { return false };

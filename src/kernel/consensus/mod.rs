@@ -20,7 +20,7 @@ mod tests;
 pub use codec::is_answer;
 pub use driver::Consensus;
 pub(crate) use driver::Patience;
-pub use output::{ConsensusOutput, ImpossibleChange, NotProposed, ReadContext};
+pub use output::{ConsensusOutput, ImpossibleChange, NotProposed, ReadContext, ReadNote};
 pub use record::{
     HardState, LogEntry, LogError, Membership, PersistBatch, Recovered, SnapshotRecord,
 };

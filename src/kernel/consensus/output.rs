@@ -19,21 +19,27 @@ pub struct ReadContext {
     pub counter: u64,
 }
 
+/// The bytes that a member tells the leader with each read.
+pub type ReadNote = [u8; 32];
+
 impl ReadContext {
     /// Size of an encoded read context, in bytes: three big-endian numbers.
     const LEN: usize = 24;
 
-    pub(super) fn to_bytes(self) -> Vec<u8> {
+    pub(super) fn to_bytes(self, note: ReadNote) -> Vec<u8> {
         [self.member.0, self.incarnation.0, self.counter]
             .into_iter()
             .flat_map(u64::to_be_bytes)
+            .chain(note)
             .collect()
     }
 
+    pub(super) fn note_in(bytes: &[u8]) -> Option<ReadNote> {
+        bytes.get(Self::LEN..)?.try_into().ok()
+    }
+
     pub(super) fn from_bytes(bytes: &[u8]) -> Option<Self> {
-        if bytes.len() != Self::LEN {
-            return None;
-        }
+        Self::note_in(bytes)?;
         let word = |at: usize| {
             let bytes = bytes.get(at * 8..at * 8 + 8)?;
             Some(u64::from_be_bytes(bytes.try_into().ok()?))
@@ -65,6 +71,8 @@ pub enum ConsensusOutput {
     /// their commit index. They include a new leader's empty entry. After each membership change,
     /// call [`super::Consensus::changed`].
     Apply(Vec<LogEntry>),
+    /// This member or another one has asked for a read round. An older version sends no note.
+    ReadAsked(Option<ReadNote>),
     /// A read round is confirmed: the read may be served once `applied >= index`.
     Readable { context: ReadContext, index: u64 },
     /// The term or the known leader has changed.

@@ -11,6 +11,7 @@ use super::limits;
 use super::member::clock::Clocks;
 use super::member::distances::Distances;
 use super::member::slowness::Speeds;
+use crate::lease::RenewalTimes;
 use crate::ledger::{Cluster, Ledger, Roster, Timing};
 
 /// The read-only context of the parts. Only the controller advances the time and applies entries.
@@ -33,6 +34,9 @@ pub(crate) struct Context {
     /// How slow the controllers are, for timeouts that wait for the log.
     #[serde(default)]
     pub(crate) speeds: Speeds,
+    /// The renewals that this controller has seen as the leader.
+    #[serde(default)]
+    pub(crate) renewals: RenewalTimes,
 }
 
 impl Context {

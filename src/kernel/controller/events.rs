@@ -1,6 +1,6 @@
 //! The events that every controller logs when the ledger changes.
 
-use biplane_model::{AlarmId, AskId, DrillId, ShiftId, SwitchoverId};
+use biplane_model::{AlarmId, AskId, DrillId, ShiftId, SwitchoverId, reasons};
 
 use super::{Level, Sink};
 use crate::drill::Drill;
@@ -25,6 +25,8 @@ pub(crate) fn log_switchover(ledger: &Ledger, out: &mut Sink, id: SwitchoverId) 
     let kind = match s.state {
         // A drill's switchover is counted as a drill, not in the switchover metric.
         State::Done | State::Undone | State::Overtaken if s.drill.is_some() => "switchover",
+        // Nothing was rolled back, and nobody needs to be woken.
+        State::Undone if s.outcome.is(&reasons::precheck_source_well(&s.from)) => "switchover",
         State::Done => "switchover-done",
         State::Undone => "switchover-undone",
         State::Stuck => "switchover-stuck",

@@ -1,9 +1,12 @@
 //! This controller's role in consensus: becoming leader, transferring leadership and leaving
 //! consensus.
 
+use biplane_model::MemberId;
 use biplane_model::mutants::{self, Mutant};
 
 use super::member::raising::first_raise;
+use super::member::third_site::is_calm;
+use super::peer::PeerMessage;
 use super::sink::LeaderAt;
 use super::{Controller, Level};
 use crate::drill::State;
@@ -87,6 +90,25 @@ impl Controller {
                 None,
                 "handing leadership over for a drill".to_owned(),
             );
+        }
+    }
+
+    pub(super) fn offer_to_lead(&mut self) {
+        let leader = self.consensus.leader().filter(|_| !self.participation.stands_apart());
+        if let Some(leader) = self.soft.third_site.offer_due(&self.cx, &self.soft.peers, leader) {
+            self.out.send(leader, PeerMessage::OffersToLead.encode());
+        }
+    }
+
+    /// Takes up the offer of a controller at a site without a plane. It repeats one that comes at a bad time.
+    pub(super) fn hand_over_to_third_site(&mut self, controller: MemberId) {
+        if self.leader.leads()
+            && is_calm(&self.cx.ledger)
+            && self.consensus.transfer_leadership_among(|it| it == controller)
+        {
+            let text =
+                format!("handing leadership to controller {controller}, whose site has no plane");
+            self.out.event(Level::Info, "leader", None, text);
         }
     }
 

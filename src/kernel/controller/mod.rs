@@ -268,6 +268,7 @@ impl Controller {
                 ledger,
                 distances,
                 speeds: Speeds::default(),
+                renewals: crate::lease::RenewalTimes::default(),
             },
             out: Sink::default(),
             consensus,

@@ -60,6 +60,7 @@ impl Controller {
             if !self.cx.speeds.own().total().is_zero() {
                 self.out.broadcast(&self.cx, &PeerMessage::Slowness(self.cx.speeds.own()));
             }
+            self.offer_to_lead();
             echo::measure(&mut self.cx, &mut self.out, &self.soft.peers);
             let own = self.soft.agreement.ruleset();
             self.soft.raising.watch(&self.cx, &mut self.out, &self.soft.peers, own);

@@ -15,6 +15,7 @@ use super::peer::PeerMessage;
 use super::{Controller, Level, Measure, Output, Traffic, limits};
 use crate::consensus::limits::TAIL;
 use crate::consensus::{ConsensusOutput, LogEntry, Patience, SnapshotRecord};
+use crate::lease::{RenewalTimes, Renewers};
 use crate::ledger::{Applied, AuditRecord, Ledger};
 
 impl Controller {
@@ -64,7 +65,14 @@ impl Controller {
                 ConsensusOutput::Readable { context, index } => {
                     self.reads.on_readable(context, index)
                 }
+                ConsensusOutput::ReadAsked(note) => {
+                    self.cx.renewals.asked(note.map_or(Renewers::ANY, Renewers), self.cx.now);
+                }
                 ConsensusOutput::Role { term, leader, is_leader } => {
+                    self.cx.renewals = match is_leader {
+                        true => RenewalTimes::of_leader(self.cx.now),
+                        false => RenewalTimes::default(),
+                    };
                     self.out.view_changed();
                     if !is_leader && let Some(leader) = leader {
                         let text = format!("follows controller {leader} in term {term}");

@@ -244,6 +244,7 @@ impl Controller {
             }
             PeerMessage::RoundTrips(row) => self.on_round_trips(from, row),
             PeerMessage::Hint(hint) => self.on_hint(&hint),
+            PeerMessage::OffersToLead => self.hand_over_to_third_site(from),
             // Only standalone observers send `Present` (their heartbeat), and only they receive
             // `Brief` (a state update).
             PeerMessage::Present(_) | PeerMessage::Brief(_) => {}

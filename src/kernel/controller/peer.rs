@@ -92,6 +92,8 @@ pub(super) enum PeerMessage {
     Slowness(Slowness),
     /// The holds for which a gateway's requests have finished.
     Drained(GatewayName, BTreeMap<GroupName, u64>),
+    /// Sent to the leader by a controller at a site without a plane. Since ruleset 15.
+    OffersToLead,
 }
 
 /// The part of a [`GatewayReport`] that controllers relay in one message. Loss and traffic counters

@@ -17,6 +17,7 @@ use super::member::credentials::Credentials;
 use super::member::health::Cards;
 use super::member::peers::Peers;
 use super::member::raising::Raising;
+use super::member::third_site::ThirdSite;
 use super::member::upkeep::Upkeep;
 use super::observer::turn::LocalObserver;
 use super::observer::unrunnable::UnrunnableChecks;
@@ -63,6 +64,8 @@ pub(crate) struct SoftState {
     pub(crate) comparing: Comparing,
     #[serde(default)]
     pub(crate) paths: Paths,
+    #[serde(default)]
+    pub(crate) third_site: ThirdSite,
 }
 
 impl SoftState {
@@ -88,6 +91,7 @@ impl SoftState {
             awaited: Awaited::default(),
             comparing: Comparing::default(),
             paths: Paths::default(),
+            third_site: ThirdSite::default(),
         }
     }
 

@@ -349,7 +349,7 @@ impl Agent {
             AgentInput::Restart => (self.leaves, self.restarts) = (true, true),
             AgentInput::ServerRead { group, state, local, stores } => {
                 if let Some(held) = self.groups.get_mut(&group) {
-                    held.on_state(state, local, stores, self.now);
+                    held.on_state(*state, local, stores, self.now);
                 }
             }
             AgentInput::Reported { group, report } => {

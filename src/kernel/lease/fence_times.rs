@@ -9,6 +9,7 @@ use biplane_model::{GroupName, Moment, Pairs};
 use serde::{Deserialize, Serialize};
 
 use super::group_lease::{GroupLease, Proof};
+use super::renewal_times::RenewalTimes;
 
 /// Placeholder index for a fence that is appended but not yet applied. Only the deliberate bug
 /// `Mutant::M41WaitFromAppend` uses it (see `docs/mutants.md`).
@@ -46,7 +47,7 @@ impl FenceTimes {
     }
 
     /// Returns the index of the group's current fence, and the proof that the service has stopped
-    /// on the fenced plane.
+    /// on the fenced plane. With `renewals`, the wait counts from the last of them, if that is before the fence.
     ///
     /// # Errors
     /// If there is no proof yet, returns the time at which this process will have waited long
@@ -55,9 +56,11 @@ impl FenceTimes {
         &self,
         group: &GroupName,
         lease: &GroupLease,
+        renewals: Option<&RenewalTimes>,
         now: Moment,
     ) -> Result<(u64, Proof), Moment> {
-        let fence = lease.fence_standing().ok_or(Moment::NEVER)?.index;
+        let standing = lease.fence_standing().ok_or(Moment::NEVER)?;
+        let fence = standing.index;
         if lease.accounted().is_ok() {
             return Ok((fence, Proof::Accounted));
         }
@@ -71,12 +74,13 @@ impl FenceTimes {
         {
             return Ok((earlier, Proof::Waited));
         }
+        // Controllers from before a restore may have granted leases that no leader of this log has seen.
+        let renewals = renewals.filter(|_| standing.anybody && standing.restored.is_none());
+        let last =
+            renewals.and_then(|it| it.last_of(lease.wait_set(&standing.plane).map(|it| &it.name)));
+        let due = self.due(group, fence, wait).min(last.map_or(Moment::NEVER, |it| it + wait));
         let sure = mutants::active(Mutant::M19NobodyWaitedFor);
-        if sure || self.waited(group, fence, now, wait) {
-            Ok((fence, Proof::Waited))
-        } else {
-            Err(self.due(group, fence, wait))
-        }
+        if sure || due <= now { Ok((fence, Proof::Waited)) } else { Err(due) }
     }
 
     /// Returns whether `wait` has passed since this process applied the entry at `index`. Returns

@@ -116,7 +116,7 @@ pub struct Fence {
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
 pub enum Proof {
-    /// The proposing controller has waited for `GroupLease::wait` since it applied the fence.
+    /// The proposing controller has waited for `GroupLease::wait` since it applied the fence, or since the last grant.
     Waited,
     /// Every holder on the plane has confirmed its stop, or its host is confirmed to be cut off.
     Accounted,

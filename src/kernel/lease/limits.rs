@@ -1,5 +1,7 @@
 //! Limits of leases.
 
+use std::time::Duration;
+
 /// Maximum configurable clock drift, in parts per million. A higher value would not constrain a
 /// real clock.
 pub const DRIFT_PPM: u32 = 100_000;
@@ -26,3 +28,5 @@ pub const POSITIONS: usize = 1_024;
 pub const MARKS: usize = 16;
 /// Maximum number of failed units, and of timers, in one report.
 pub const UNITS: usize = 256;
+/// Time that a database gets for its checkpoint and its archive, before a planned move holds users all the same.
+pub const MOVE_PREPARED_WITHIN: Duration = Duration::from_secs(3);

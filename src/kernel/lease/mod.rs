@@ -16,6 +16,7 @@
 //! - `group_lease`: the replicated lease state of a group.
 //! - `grant`: the controller's reply to a renewal.
 //! - `fence_times`: the times at which a controller applied the entries that it waits for.
+//! - `renewal_times`: the last renewals that a leader has seen. The wait may count from those instead.
 //! - `held_lease`: when a holder may run the service and when it must stop.
 //! - `processes`, `application`: the planned stop of an application, and what is known about its units.
 //! - `database`: roles, positions and the bound on lost writes, for a replicated database.
@@ -34,6 +35,7 @@ mod held_lease;
 mod lease_error;
 mod processes;
 mod renewal;
+mod renewal_times;
 mod settings;
 mod terms;
 mod unhealthy;
@@ -64,6 +66,7 @@ pub use lease_error::TenureError;
 pub use processes::{ProcessOrder, ProcessReport, ProcessState};
 pub use renewal::Unwell;
 pub use renewal::{Holder, ParseRunError, Refusal, Renewal, RenewalReply, Run};
+pub use renewal_times::{RenewalTimes, Renewers};
 pub use settings::{Enforcement, Exclusive};
 pub use terms::{RenewalTimeouts, Terms, TermsError};
 

@@ -44,6 +44,7 @@ use hook_engine::HookEngine;
 pub(super) use peer::{PeerAsker, answer_peer};
 pub use preflight::{PreflightError, preflight};
 pub(super) use problems::mismatch;
+use queries::Preparation;
 use review::Review;
 pub(super) use steps::Extent;
 use stores::Stores;
@@ -93,6 +94,7 @@ pub(super) struct Database {
     steps: RwLock<()>,
     /// The index of the last order that this process has carried out.
     obeyed: Mutex<Option<u64>>,
+    preparation: Mutex<Option<Preparation>>,
 }
 
 impl Database {
@@ -147,6 +149,7 @@ impl Database {
             was_primary: AtomicBool::new(false),
             has_followed: AtomicBool::new(false),
             steps: RwLock::default(),
+            preparation: Mutex::default(),
             obeyed: Mutex::default(),
         })
     }

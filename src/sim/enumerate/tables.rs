@@ -29,10 +29,10 @@ const UNLEASED: &[Setup] = &[Shared, Split, Room, Many];
 impl Setup {
     pub(super) const fn lines(self) -> &'static str {
         match self {
-            Shared => "cluster ways_in",
+            Shared => "cluster ways_in; world gateways 2",
             Split => "cluster split 10",
-            Exclusive => "cluster exclusive 4s",
-            Database => "cluster exclusive 4s; cluster database rejoin auto",
+            Exclusive => "cluster exclusive 4s; cluster gateways hold leases; world gateways 2",
+            Database => "cluster exclusive 4s; cluster database rejoin auto; world gateways 2",
             Synchronous => "cluster exclusive 4s; cluster database max_loss none rejoin auto",
             Follower => "cluster exclusive 4s; cluster database rejoin auto; cluster follower",
             Room => "cluster groups 2; cluster rule at_most 1 yields mail",
@@ -205,6 +205,10 @@ pub(super) const FAULTS: &[Fault] = &[
     fault(&[Database, Synchronous], "database on $plane crashes for 3600s").then(3, SITE_LOST),
     fault(&[Database], "database on $plane loses-peer for 3600s").then(12, SITE_LOST),
     fault(&[Database], "chore maintain").then(2, SITE_LOST),
+    fault(&[Shared, Database], "gateway back down"),
+    fault(&[Database], "gateway back down").then(0, SITE_LOST),
+    fault(&[Exclusive], "gateway back host-dies for 3600s"),
+    fault(&[Exclusive], "gateway back is-cut-off for 3600s").then(1, SITE_LOST),
     fault(ONE_EACH, "crash third"),
     fault(ONE_EACH, "cut $plane from $other"),
     fault(&[Database, Synchronous], "cut $plane from $other; database on $plane loses-peer for 3600s; \

@@ -10,7 +10,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use biplane_kernel::controller::View;
 use biplane_kernel::lease::{Proof, Renewal};
 use biplane_kernel::ledger::{Command, FenceProof};
-use biplane_model::{Epoch, GroupName, SwitchoverId};
+use biplane_model::{Epoch, GroupName, HolderName, HostName, SwitchoverId};
 
 use super::{Book, Committed, Finding, Oracle};
 use crate::queue::Micros;
@@ -23,8 +23,10 @@ pub(super) struct Waits {
     shown: u64,
     /// The permitted clock drift of each exclusive group, in millionths.
     drift_ppm: BTreeMap<GroupName, u64>,
-    /// The true time at which the last lease of an epoch ends on the slowest permitted clock.
-    ends: BTreeMap<(GroupName, Epoch), Micros>,
+    /// The true time at which each holder's last lease of an epoch ends on the slowest permitted clock, unless it has
+    /// confirmed its stop, or its host was cut off.
+    ends: BTreeMap<(GroupName, Epoch), BTreeMap<HolderName, Micros>>,
+    hosts: BTreeMap<HolderName, HostName>,
     /// The group and epoch whose leases a switchover waits for, by switchover and the log index of
     /// its fence.
     fences: BTreeMap<(SwitchoverId, u64), (GroupName, Epoch)>,
@@ -38,7 +40,7 @@ impl Waits {
     /// Checks a leader's claim, made at `at`, that all leases of this epoch have ended.
     fn waited(&self, at: Micros, leases: &(GroupName, Epoch)) -> Finding {
         let (group, epoch) = leases;
-        match self.ends.get(leases) {
+        match self.ends.get(leases).and_then(|it| it.values().max()) {
             Some(end) if at < *end => Err(format!(
                 "the leader stops waiting for {group} {} µs before a lease of epoch {epoch} is sure to have ended",
                 end - at
@@ -55,6 +57,32 @@ impl Waits {
             let before = leases.0 == *group && leases.1.generation < epoch.generation;
             if before { self.waited(at, leases) } else { Ok(()) }
         })
+    }
+
+    /// Forgets the leases that a command shows to have ended early.
+    fn note_stops(&mut self, command: &Command) {
+        let fenced = |fences: &BTreeMap<GroupName, u64>, leases: &(GroupName, Epoch)| {
+            let index = fences.get(&leases.0);
+            self.fences.iter().any(|((_, fence), it)| Some(fence) == index && it == leases)
+        };
+        match command {
+            Command::Register { holder, host, .. } => {
+                self.hosts.insert(holder.name.clone(), host.clone());
+            }
+            Command::Return { holder, fences, resigns, .. } => {
+                for (leases, ends) in &mut self.ends {
+                    if resigns.contains(&leases.0) || fenced(fences, leases) {
+                        ends.remove(&holder.name);
+                    }
+                }
+            }
+            Command::Confirm { host, fences, .. } => {
+                for (_, ends) in self.ends.iter_mut().filter(|(leases, _)| fenced(fences, leases)) {
+                    ends.retain(|name, _| self.hosts.get(name) != Some(host));
+                }
+            }
+            _ => {}
+        }
     }
 
     fn active(&self, group: &GroupName, epoch: Epoch) -> Finding {
@@ -76,13 +104,15 @@ impl Oracle for Waits {
         let drift = self.drift_ppm.get(&renewal.group).copied().unwrap_or(0);
         let lease = Micros::try_from(renewal.lease.as_micros()).unwrap_or(Micros::MAX);
         let lasts = lease.saturating_mul(MILLION) / (MILLION - drift);
-        let end = self.ends.entry((renewal.group.clone(), renewal.epoch)).or_default();
+        let ends = self.ends.entry((renewal.group.clone(), renewal.epoch)).or_default();
+        let end = ends.entry(renewal.holder.name.clone()).or_default();
         *end = (*end).max(sent + lasts);
         Ok(())
     }
 
     fn committed(&mut self, book: &Book, entry: &Committed) -> Finding {
         for command in entry.envelope.iter().flat_map(|envelope| &envelope.commands) {
+            self.note_stops(command);
             if let Command::Advance { switchover, proof: Some(proof), .. } = command
                 && let FenceProof { fence, proof: Proof::Waited } = proof
                 && let Some(leases) = self.fences.get(&(*switchover, *fence))

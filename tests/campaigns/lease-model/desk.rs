@@ -8,9 +8,11 @@
 use std::time::Duration;
 
 use biplane_kernel::lease::{
-    FenceTimes, GroupLease, HeldLease, HolderAction, Phase, Proof, Renewal, Terms,
+    FenceTimes, GroupLease, HeldLease, HolderAction, Phase, Proof, Renewal, RenewalTimes, Renewers,
+    Terms,
 };
 use biplane_model::Moment;
+use serde::{Deserialize, Serialize};
 
 use super::book::{HolderProcess, epoch, group, plane, small};
 use super::shelf::{Interner, Memo, NOW, older};
@@ -55,8 +57,15 @@ pub(crate) struct LeaseStateCache {
     holds: Interner<HeldLease>,
     stands: Memo<u32, HolderStatus>,
     happened: Memo<(u32, HolderEvent), u32>,
-    notes: Interner<FenceTimes>,
+    notes: Interner<Notes>,
     noted: Memo<(u32, FenceTimesEvent), u32>,
+}
+
+/// The times from which a member counts its waits.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Hash, Serialize, Deserialize)]
+struct Notes {
+    fences: FenceTimes,
+    renewals: RenewalTimes,
 }
 
 /// An event that changes a member's fence times.
@@ -64,6 +73,10 @@ pub(crate) struct LeaseStateCache {
 pub(crate) enum FenceTimesEvent {
     /// The member appended a fence as the leader.
     Appended,
+    /// The member became the leader.
+    Elected,
+    /// The member was asked to confirm a read for a renewal of this process.
+    Asked(HolderProcess),
     /// The member applied an entry that leads to this page. It records the times of the pending
     /// fence and of removed holders whose leases may still run, and forgets all other times.
     Applied(u32),
@@ -157,7 +170,13 @@ impl LeaseStateCache {
 
     /// Returns the state of a member without fence times.
     pub(crate) fn no_notes(&self) -> u32 {
-        self.notes.put(FenceTimes::default())
+        self.notes.put(Notes::default())
+    }
+
+    /// Returns the state of a member that has led for longer than any wait.
+    pub(crate) fn notes_of_old_leader(&self) -> u32 {
+        let renewals = older(&RenewalTimes::of_leader(NOW), self.terms.wait(), self.terms.wait());
+        self.notes.put(Notes { renewals, ..Notes::default() })
     }
 
     /// Returns a member's fence times after an event.
@@ -168,14 +187,20 @@ impl LeaseStateCache {
         page: Option<&super::book::Page>,
     ) -> u32 {
         self.noted.get((notes, what), || {
-            let mut notes = FenceTimes::clone(&self.notes.get(notes));
+            let mut notes = Notes::clone(&self.notes.get(notes));
             match (what, page) {
-                (FenceTimesEvent::Appended, _) => notes.appended(&group(), NOW),
+                (FenceTimesEvent::Appended, _) => notes.fences.appended(&group(), NOW),
+                (FenceTimesEvent::Elected, _) => notes.renewals = RenewalTimes::of_leader(NOW),
+                (FenceTimesEvent::Asked(who), _) => {
+                    let mut renewers = Renewers::default();
+                    renewers.add(&who.holder().name);
+                    notes.renewals.asked(renewers, NOW);
+                }
                 (FenceTimesEvent::Passes(time), _) => {
                     notes = older(&notes, tenths(time), self.terms.wait())
                 }
                 (FenceTimesEvent::Applied(_), Some(page)) => {
-                    apply(&mut notes, &page.tenure, page.index)
+                    apply(&mut notes.fences, &page.tenure, page.index)
                 }
                 (FenceTimesEvent::Applied(_), None) => {}
             }
@@ -186,7 +211,9 @@ impl LeaseStateCache {
     /// Returns the fence's log index and the proof that the fenced plane has stopped, if these
     /// fence times provide one.
     pub(crate) fn proof(&self, notes: u32, tenure: &GroupLease) -> Option<(u8, Proof)> {
-        let (fence, proof) = self.notes.get(notes).proof(&group(), tenure, NOW).ok()?;
+        let notes = self.notes.get(notes);
+        let (fence, proof) =
+            notes.fences.proof(&group(), tenure, Some(&notes.renewals), NOW).ok()?;
         Some((small(fence), proof))
     }
 

@@ -8,7 +8,7 @@
 //!
 //! **Real kernel code** runs for the ledger (`Ledger::apply`: the switchover state machine, the
 //! checks of fences and proofs, the epochs), the response to a renewal (`lease::answer`), the
-//! holder (`HeldLease`), and the leader's fence times and proof (`FenceTimes`).
+//! holder (`HeldLease`), and the leader's fence times and proof (`FenceTimes`, `RenewalTimes`).
 //!
 //! **Modelled** are consensus (one log that grows by whole entries, each member's applied index, a
 //! read round in two steps), the network, the clocks and the agent. The agent follows its holder's

@@ -84,6 +84,11 @@ impl Leases {
         state.appended = 0;
         state.changes += 1;
         state.leader = 1 - state.leader;
+        let notes = &mut state.notes[usize::from(state.leader)];
+        *notes = match self.bounds.forgets_election {
+            true => self.desk.notes_of_old_leader(),
+            false => self.desk.noted(*notes, FenceTimesEvent::Elected, None),
+        };
         if self.book.page(state.last()).fence().is_some() {
             self.saw(CoverageGoal::ChangedWhileFencing);
         }

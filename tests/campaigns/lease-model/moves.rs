@@ -100,7 +100,7 @@ impl Leases {
             log,
             applied: [0; 2],
             appended: 0,
-            notes: [self.desk.no_notes(); 2],
+            notes: [self.desk.notes_of_old_leader(), self.desk.no_notes()],
             holds: [HolderProcess::East, HolderProcess::West].map(|who| self.desk.starts(who, 0)),
             again: false,
             kept: 0,
@@ -277,6 +277,11 @@ impl Leases {
         }
         let index = small(self.book.page(state.last()).index);
         state.rounds[who as usize] = Some(Round { seq, member, index });
+        // A read after the fence grants nothing, and could only lengthen a wait.
+        if self.book.page(state.last()).active().is_some_and(|(plane, _)| plane == who.plane()) {
+            let notes = &mut state.notes[usize::from(member)];
+            *notes = self.desk.noted(*notes, FenceTimesEvent::Asked(who), None);
+        }
         Some(())
     }
 

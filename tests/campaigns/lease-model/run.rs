@@ -43,6 +43,7 @@ const ONE_FENCE: Bounds = Bounds {
     fences: 1,
     renewals: [2, 1, 1],
     changes: 1,
+    forgets_election: false,
     restart: true,
     under_way: 3,
     behind: 1,
@@ -133,6 +134,10 @@ pub(crate) fn run(wanted: &RunOptions) -> ExitCode {
     }
     let began = Instant::now();
     let mut well = wanted.mutant.is_some() || check_promises(wanted.promises, wanted.limit);
+    if wanted.mutant.is_none() {
+        let forgetful = Bounds { forgets_election: true, restart: false, ..ONE_FENCE };
+        well &= hunt(forgetful, wanted.limit, ONE_ACTS);
+    }
     for bounds in wanted.bounds {
         let left = wanted.limit.saturating_sub(began.elapsed());
         match wanted.mutant {

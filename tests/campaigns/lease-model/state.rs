@@ -30,6 +30,8 @@ pub(crate) struct Bounds {
     pub(crate) renewals: [usize; 3],
     /// The number of leader changes.
     pub(crate) changes: u8,
+    /// Whether a new leader counts as if it had seen every grant, to show that the check notices.
+    pub(crate) forgets_election: bool,
     /// Whether the process on the first plane may be restarted.
     pub(crate) restart: bool,
     /// The ticks for which a renewal and its grant may be in flight. This is longer than a lease on

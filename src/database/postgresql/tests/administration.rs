@@ -310,3 +310,48 @@ async fn rebuild_keeps_the_old_data_meanwhile_and_the_password_out_of_the_new() 
     assert!(!old.exists() && !data.join("global/mark").exists());
     assert!(!data.join("biplane.passfile").exists());
 }
+
+#[tokio::test]
+#[ignore = "needs PostgreSQL"]
+async fn planned_move_archives_before_the_stop_and_lets_the_last_segment_follow() {
+    let lab = &Lab::new(Style::Plain).await;
+    let Lab { east, west, .. } = lab;
+    let (archive, gate) = (east.home.join("archive"), east.home.join("archive/open"));
+    let mut mkdir = east.server().programs().unwrap().as_owner("mkdir");
+    tool::output(mkdir.arg(&archive)).await.unwrap();
+    let command = format!(
+        "until test -e '{}'; do sleep 0.05; done; cp %p '{}/%f'",
+        gate.display(),
+        archive.display()
+    );
+    restart_with(lab, &[("archive_mode", "on"), ("archive_command", &command)]).await;
+    east.insert(1).await;
+    let backlog = east.sql("SELECT pg_walfile_name(pg_switch_wal()) AS it").await;
+    let mut prepared = east.engine.prepare_move();
+    assert!(timeout(Duration::from_secs(1), &mut prepared).await.is_err());
+    std::fs::write(&gate, "").unwrap();
+    timeout(Duration::from_secs(60), prepared).await.unwrap().unwrap();
+    assert!(archive.join(backlog).exists());
+
+    std::fs::remove_file(&gate).unwrap();
+    east.insert(1).await;
+    let last = east.sql("SELECT pg_walfile_name(pg_current_wal_insert_lsn()) AS it").await;
+    east.engine.deactivate().await.unwrap();
+    let stopped = east.final_state().await;
+    eventually("the standby has the last record", async || {
+        east.server().only_archives()
+            && west.state().await.covers(&stopped.history, stopped.position.unwrap())
+    })
+    .await;
+    west.activate().await;
+    let archiver_ends = async {
+        // Health checks go on, and each connection is a process.
+        let port = east.server().postmaster().unwrap().unwrap().port;
+        let _check = tokio::net::TcpStream::connect(("127.0.0.1", port)).await;
+        tokio::time::sleep(Duration::from_secs(1)).await;
+        assert!(east.server().only_archives(), "`follow` must not kill the archiver");
+        std::fs::write(&gate, "").unwrap();
+    };
+    tokio::join!(east.follow(), archiver_ends);
+    assert!(archive.join(last).exists());
+}

@@ -176,7 +176,7 @@ impl Trio {
                     let first = *self.leaders.entry(term).or_insert(id);
                     assert_eq!(first, id, "two leaders in term {term}");
                 }
-                ConsensusOutput::Role { .. } => {}
+                ConsensusOutput::Role { .. } | ConsensusOutput::ReadAsked(_) => {}
             }
         }
     }
@@ -282,7 +282,7 @@ impl Trio {
         self.reads += 1;
         let context =
             ReadContext { member: MemberId(id), incarnation: Incarnation(1), counter: self.reads };
-        self.node(id).consensus.read_index(context);
+        self.node(id).consensus.read_index(context, [0; 32]);
         self.pump(id);
         context
     }

@@ -33,7 +33,7 @@ fn in_flight_appends_reads_and_votes_survive_save_and_restore() {
                 incarnation: Incarnation(1),
                 counter: 1_000 + round,
             };
-            node.consensus.read_index(context);
+            node.consensus.read_index(context, [0; 32]);
         }
         node.consensus.tick();
         trio.pump(leader);

@@ -215,7 +215,9 @@ fn lists_are_bounded_regardless_of_claimed_length() {
 fn read_context_round_trips_and_rejects_other_lengths() {
     let context =
         ReadContext { member: MemberId(3), incarnation: Incarnation(u64::MAX), counter: 5 };
-    assert_eq!(ReadContext::from_bytes(&context.to_bytes()), Some(context));
+    assert_eq!(ReadContext::from_bytes(&context.to_bytes([7; 32])), Some(context));
+    assert_eq!(ReadContext::note_in(&context.to_bytes([7; 32])), Some([7; 32]));
+    assert_eq!(ReadContext::note_in(&[0; 24]), None, "the read of an older version");
     assert_eq!(ReadContext::from_bytes(&[0; 23]), None);
     assert_eq!(ReadContext::from_bytes(&[0; 25]), None);
 }

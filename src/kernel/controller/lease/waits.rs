@@ -1,5 +1,5 @@
 //! Records when this process applied each fence. It waits for leases to expire from that moment, on
-//! its own clock.
+//! its own clock. As the leader, it counts from the last grant instead, if the holders have fallen silent.
 
 use std::collections::BTreeSet;
 use std::time::Duration;
@@ -8,8 +8,9 @@ use biplane_model::mutants::{self, Mutant};
 use biplane_model::{Collect as _, GroupName, Moment, Reason, reasons};
 use serde::{Deserialize, Serialize};
 
+use super::last_renewal::LastRenewal;
 use crate::controller::{Context, limits};
-use crate::lease::FenceTimes;
+use crate::lease::{FenceTimes, Proof};
 use crate::ledger::{Command, FenceProof, Ledger};
 use crate::switchover::Event;
 
@@ -96,8 +97,19 @@ impl LeaseWaits {
         group: &GroupName,
     ) -> Result<FenceProof, Moment> {
         let lease = cx.ledger.last_tenure(group).ok_or(Moment::NEVER)?;
-        let (fence, proof) = self.0.proof(group, lease, cx.now)?;
-        Ok(FenceProof { fence, proof })
+        let standing = lease.fence_standing().ok_or(Moment::NEVER)?;
+        let fenced_at = self.0.due(group, standing.index, Duration::ZERO);
+        // An agent that answered at the fence gets the whole wait, to report a stop that fails.
+        let last = LastRenewal::of(cx, group, &standing.plane);
+        let renewals = last.filter(|it| it.silent_from <= fenced_at).map(|_| &cx.renewals);
+        let proof = self.0.proof(group, lease, renewals, cx.now);
+        // One that is back gets the time for a stop.
+        let earliest = renewals.map_or(Moment::ZERO, |_| fenced_at + lease.terms().stop);
+        match proof {
+            Ok((_, Proof::Waited)) if cx.now < earliest => Err(earliest),
+            Ok((fence, proof)) => Ok(FenceProof { fence, proof }),
+            Err(due) => Err(due.max(earliest)),
+        }
     }
 
     /// Returns the time at which `wait` will have passed since this process applied the entry

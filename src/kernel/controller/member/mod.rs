@@ -18,4 +18,5 @@ pub(super) mod reach;
 pub(super) mod replacing;
 pub(super) mod sizes;
 pub(super) mod slowness;
+pub(super) mod third_site;
 pub(super) mod upkeep;

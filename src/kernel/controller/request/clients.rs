@@ -19,6 +19,7 @@ use crate::controller::switchover::plan::plan;
 use crate::controller::{
     Action, ClientRequest, ConfigRequest, Context, RequestId, Sink, SwitchKind, SwitchRequest,
 };
+use crate::lease::Renewers;
 use crate::ledger::{
     AbortEvacuationCommand, Authorization, ClientKey, Command, EvacuateCommand, Evidence,
     InterveneCommand, Ledger, MemberCommand, Move, Outcome, RefusalReason, RequestKey,
@@ -73,6 +74,18 @@ impl Requests {
     /// Returns the action of a pending request.
     pub(crate) fn action(&self, id: RequestId) -> Option<&Action> {
         self.pending.get(&id).map(|pending| &pending.action)
+    }
+
+    /// Returns the holders whose renewals wait for a read. One round also confirms all earlier ones.
+    pub(crate) fn renewers(&self) -> Renewers {
+        let mut renewers = Renewers::default();
+        for pending in self.pending.values() {
+            let Action::Renew(renewals) = &pending.action else { continue };
+            for same in renewals.chunk_by(|one, next| one.holder.name == next.holder.name) {
+                renewers.add(&same[0].holder.name);
+            }
+        }
+        renewers
     }
 
     /// Accepts an admitted request: submits its command, or queues it for a read.

@@ -193,7 +193,7 @@ impl Controller {
         let leads = self.leader.leads();
         let apart = self.participation.stands_apart();
         if let Some(context) = self.reads.next_round(&self.cx, leads, apart) {
-            self.consensus.read_index(context);
+            self.consensus.read_index(context, self.requests.renewers().0);
             self.run_consensus();
         }
         let ready = self.reads.take_ready(self.cx.ledger.index());

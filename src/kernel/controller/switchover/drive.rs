@@ -18,6 +18,7 @@ use crate::controller::round::standby::is_up_by_reports;
 use crate::controller::view::agent_problems::missing_standby_agent;
 use crate::controller::{Context, Sink, limits};
 use crate::health::Verdict;
+use crate::lease::limits::MOVE_PREPARED_WITHIN;
 use crate::lease::{FailedFence, Proof};
 use crate::ledger::{Evidence, FenceProof};
 use crate::policy::Hold;
@@ -105,7 +106,9 @@ impl Driver<'_> {
             false => Event::Route,
         };
         let Switchover { group, to, handover, .. } = switchover;
-        if self.waits_for_standby(switchover) {
+        if self.waits_for_standby(switchover)
+            || (event == Event::Fence && self.waits_for_silent_source(switchover))
+        {
             return;
         }
         if let Some(why) = self.cx.ledger.against_fence(group, to, handover.accepted_loss) {
@@ -156,12 +159,12 @@ impl Driver<'_> {
             self.prechecks.standby_is_close(*id);
             return false;
         };
-        if self.prechecks.standby_is_behind(self.cx, *id)
-            < settings.all_within() + self.cx.speeds.allowance()
-        {
+        // The primary's agent measures only when it has prepared the move.
+        let within = settings.all_within().max(MOVE_PREPARED_WITHIN + limits::FINAL_POSITION_WAIT);
+        if self.prechecks.standby_is_behind(self.cx, *id) < within + self.cx.speeds.allowance() {
             self.fencing.wait_until(*id, self.cx.now + limits::VERIFY_PAUSE);
         } else {
-            let why = reasons::database_not_caught_up(store, to, &settings.all_within());
+            let why = reasons::database_not_caught_up(store, to, &within);
             self.steps.advance(self.out, *id, Event::Abandon, why);
         }
         true

@@ -10,6 +10,7 @@ pub(super) mod hooks;
 pub(super) mod losses;
 pub(super) mod plan;
 pub(super) mod precheck;
+mod silent_source;
 pub(super) mod steps;
 mod user_hold;
 pub(super) mod verify;

@@ -6,6 +6,7 @@ use std::time::Duration;
 use biplane_model::{GroupName, Moment, QuestionId, Reason, SwitchoverId, reasons};
 use serde::{Deserialize, Serialize};
 
+use super::silent_source::Source;
 use crate::controller::round::ask::Questions;
 use crate::controller::{Context, Sink, limits};
 use crate::health::Verdict;
@@ -34,6 +35,8 @@ pub(crate) struct Prechecks {
     /// The stages of each switchover's hold that this leader has proposed, and when it saw each begin.
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
     holds: BTreeMap<SwitchoverId, BTreeMap<HoldStage, Option<Moment>>>,
+    #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
+    sources: BTreeMap<SwitchoverId, Source>,
 }
 
 impl Prechecks {
@@ -46,6 +49,12 @@ impl Prechecks {
         self.unreachable.remove(&id);
         self.holds.remove(&id);
         self.behind.remove(&id);
+        self.sources.remove(&id);
+    }
+
+    /// Returns what is known of the agents of a failover's source, which had failed by `failed_at`.
+    pub(super) fn source(&mut self, id: SwitchoverId, failed_at: Moment) -> &mut Source {
+        self.sources.entry(id).or_insert(Source::Unknown { failed_at })
     }
 
     /// Lets every switchover request another confirmation round.

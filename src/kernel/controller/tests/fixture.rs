@@ -80,6 +80,7 @@ impl Fixture {
         let now = Moment::from_micros(1_000_000);
         let mut cx = Context {
             speeds: Speeds::default(),
+            renewals: crate::lease::RenewalTimes::default(),
             me: MemberId(1),
             incarnation: Incarnation(1),
             file: Arc::new(cluster),

@@ -115,7 +115,7 @@ pub enum AgentInput {
     /// The result of `ReadState`.
     ServerRead {
         group: GroupName,
-        state: DatabaseState,
+        state: Box<DatabaseState>,
         local: LocalFacts,
         #[serde(default, skip_serializing_if = "StoreReports::is_empty")]
         stores: StoreReports,

@@ -82,7 +82,9 @@ impl Reporter {
 /// Returns the part of a report on which the controllers' decisions depend.
 fn essentials(report: &DatabaseReport) -> DatabaseReport {
     let position = report.state.position.filter(|_| report.fence.is_some());
-    let state = DatabaseState { position, note: None, ..report.state.clone() };
+    // A primary answers a planned move when it is prepared for it.
+    let obeyed = report.state.obeyed.filter(|_| report.state.role != DatabaseRole::Primary);
+    let state = DatabaseState { position, obeyed, note: None, ..report.state.clone() };
     let replication = report.replication.clone();
     let replication =
         replication.map(|it| ReplicationReport { position: 0, lag_ms: None, age_ms: None, ..it });
@@ -156,8 +158,10 @@ impl AgentGroup {
         // The last report is then that of another agent in this site.
         let is_replaced = server.local.duty == Duty::Leader
             && database.keys.get(&report.plane) != Some(&report.key);
-        let is_awaited =
-            is_replaced || (database.catch_up.is_some() && report.replication.is_some());
+        // A planned move holds its users once it has a fresh measurement.
+        let is_prepared =
+            database.catch_up.is_some() && database.catch_up == server.local.prepared_for;
+        let is_awaited = is_replaced || (is_prepared && report.replication.is_some());
         let refresh = if is_awaited { POLL_INTERVAL } else { REFRESH_INTERVAL };
         if !server.has_been_read() || !server.reporter.is_due(&report, &stores, refresh, now) {
             return None;

@@ -37,6 +37,7 @@ catalogue! {
     precheck_condition_changed(why) = "a condition has changed since the switchover was accepted: {why}";
     precheck_failed(service, verdict, to) = "precheck: {service} is {verdict} on {to}";
     precheck_route_changed(base) = "the route has changed since epoch {base}";
+    precheck_source_well(plane) = "{plane} is well again, and has kept its lease";
     precheck_timed_out() =
         "the observers did not confirm in time that the target is up (and, for an automatic switchover, that the source \
          has failed)";

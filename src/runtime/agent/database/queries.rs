@@ -6,10 +6,12 @@ use std::sync::atomic::Ordering;
 use std::sync::{Arc, Mutex};
 
 use biplane_io::agent::query_hook;
+use biplane_kernel::lease::limits::MOVE_PREPARED_WITHIN;
 use biplane_kernel::lease::{Agent, AgentInput, HookKind};
 use biplane_model::{DatabaseRole, DatabaseState, Epoch, GroupName, LocalFacts};
 use futures_util::FutureExt as _;
 use tokio::sync::mpsc;
+use tokio::task::JoinHandle;
 use tokio::time::{sleep, timeout};
 
 use super::Database;
@@ -19,6 +21,14 @@ use crate::clock::Clock;
 use crate::limits::{
     AGENT_POLL_EVERY, ENGINE_STATE_TIMEOUT, MARK_RETRY, MARK_TIMEOUT, STATE_TIMEOUT,
 };
+
+/// The engine's work for a planned move, before that holds users.
+#[derive(Debug)]
+pub(super) struct Preparation {
+    /// The log index of the move.
+    index: u64,
+    task: JoinHandle<()>,
+}
 
 impl Database {
     /// Returns the state for the state machine. A step that keeps failing explains itself in the
@@ -58,6 +68,7 @@ impl Database {
         else {
             return;
         };
+        self.begin_preparation(index);
         let failure = match &self.engine {
             Some(engine) => timeout(ENGINE_STATE_TIMEOUT / 3, engine.archive_failure()).await,
             None => Ok(None),
@@ -71,10 +82,29 @@ impl Database {
         }
     }
 
+    fn begin_preparation(&self, index: u64) {
+        let mut preparation = locked(&self.preparation);
+        if preparation.as_ref().is_some_and(|it| it.index == index) {
+            return;
+        }
+        let (engine, group) = (self.engine.clone(), self.group.clone());
+        let task = tokio::spawn(async move {
+            let Some(engine) = engine else { return };
+            if let Ok(Err(error)) = timeout(MOVE_PREPARED_WITHIN, engine.prepare_move()).await {
+                tracing::debug!(%group, %error, "the planned move is not prepared, so its stop may take longer");
+            }
+        });
+        *preparation = Some(Preparation { index, task });
+    }
+
     /// Returns what the engine knows beside the last state.
     pub(in crate::agent) fn local_facts(&self) -> LocalFacts {
         let of_engine = self.engine.as_ref().map(|it| it.local_facts()).unwrap_or_default();
-        LocalFacts { is_disk_stuck: self.is_disk_stuck(), ..of_engine }
+        let prepared_for = locked(&self.preparation)
+            .as_ref()
+            .filter(|it| it.task.is_finished())
+            .map(|it| it.index);
+        LocalFacts { is_disk_stuck: self.is_disk_stuck(), prepared_for, ..of_engine }
     }
 
     /// Reads the server's state. This always ends, and describes a failure by role and note.

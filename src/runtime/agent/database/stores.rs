@@ -425,6 +425,10 @@ impl Engine for Stores {
             .next()
     }
 
+    async fn prepare_move(&self) -> Result<(), EngineError> {
+        self.all(self.known().map(|(it, _)| (it, it.engine.prepare_move()))).await
+    }
+
     async fn enforce_bounds(&self) -> Result<(), EngineError> {
         self.all(self.known().map(|(it, _)| (it, it.engine.enforce_bounds()))).await
     }

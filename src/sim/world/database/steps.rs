@@ -135,7 +135,8 @@ impl Holders {
         let standby = it.database.servers[1 - plane].state(env.now);
         let confirmed =
             standby.position.filter(|_| standby.streaming && standby.history == state.history);
-        let local = LocalFacts { confirmed, ..LocalFacts::default() };
+        let prepared_for = entry.and_then(|it| it.catch_up);
+        let local = LocalFacts { confirmed, prepared_for, ..LocalFacts::default() };
         let drill = entry.and_then(|entry| entry.drill.clone());
         let epoch =
             it.database.servers[plane].epoch.filter(|_| state.role == DatabaseRole::Primary);
@@ -148,8 +149,12 @@ impl Holders {
             let marked = AgentInput::Marked { group: group.clone(), marks };
             self.deliver_to_agent(env, gateways, plane, life, marked);
         }
-        let read =
-            AgentInput::ServerRead { group, state, local, stores: stores.unwrap_or_default() };
+        let read = AgentInput::ServerRead {
+            group,
+            state: Box::new(state),
+            local,
+            stores: stores.unwrap_or_default(),
+        };
         self.deliver_to_agent(env, gateways, plane, life, read);
     }
 }

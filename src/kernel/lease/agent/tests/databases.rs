@@ -161,7 +161,7 @@ impl Host {
             }
             AgentOutput::ReadState { group } => AgentInput::ServerRead {
                 group,
-                state: self.server.clone(),
+                state: Box::new(self.server.clone()),
                 local: self.local,
                 stores: BTreeMap::new(),
             },
@@ -581,4 +581,28 @@ fn standby_follows_again_until_its_order_is_obeyed() {
         host.pass(10_000);
         assert_eq!(host.ran.contains(&HookKind::Follow), follows);
     }
+}
+
+#[test]
+fn planned_move_gets_its_measurements_only_when_the_primary_is_prepared() {
+    let mut host = Host::primary(FIVE_SECONDS);
+    let reports_in_two_seconds = |host: &mut Host| {
+        let before = host.logged.as_ref().unwrap().seq;
+        host.server.obeyed = Some(7);
+        host.pass(2_000);
+        host.logged.as_ref().unwrap().seq - before
+    };
+    // The next report is then not due for ten seconds.
+    let last = host.logged.as_ref().unwrap().seq;
+    while host.logged.as_ref().unwrap().seq == last {
+        host.pass(100);
+    }
+    host.entry.database.as_mut().unwrap().catch_up = Some(7);
+    host.local.prepared_for = Some(3);
+    host.put(AgentInput::Followed(
+        [(host.agent.groups().next().unwrap().clone(), host.entry.clone())].into(),
+    ));
+    assert_eq!(reports_in_two_seconds(&mut host), 0);
+    host.local.prepared_for = Some(7);
+    assert!(reports_in_two_seconds(&mut host) >= 6);
 }
