@@ -58,6 +58,7 @@ pub(crate) struct LeaseStateCache {
     stands: Memo<u32, HolderStatus>,
     happened: Memo<(u32, HolderEvent), u32>,
     notes: Interner<Notes>,
+    no_notes: u32,
     noted: Memo<(u32, FenceTimesEvent), u32>,
 }
 
@@ -93,7 +94,8 @@ impl LeaseStateCache {
     pub(crate) fn new(terms: Terms) -> Self {
         let (holds, notes) = (Interner::new(), Interner::new());
         let (stands, happened, noted) = (Memo::new(), Memo::new(), Memo::new());
-        Self { terms, holds, stands, happened, notes, noted }
+        let no_notes = notes.put(Notes::default());
+        Self { terms, holds, stands, happened, notes, no_notes, noted }
     }
 
     /// Returns the state of a new process whose disk says that epochs up to `kept` are fenced.
@@ -169,8 +171,8 @@ impl LeaseStateCache {
     }
 
     /// Returns the state of a member without fence times.
-    pub(crate) fn no_notes(&self) -> u32 {
-        self.notes.put(Notes::default())
+    pub(crate) const fn no_notes(&self) -> u32 {
+        self.no_notes
     }
 
     /// Returns the state of a member that has led for longer than any wait.

@@ -206,6 +206,7 @@ impl Leases {
             Move::Elect { keeps } => self.elect(&mut state, keeps)?,
         }
         self.forget_the_follower(&mut state);
+        self.forget_needless_times(&mut state);
         (state != *before).then_some(state)
     }
 
@@ -216,8 +217,18 @@ impl Leases {
         let answers = state.rounds.iter().flatten().any(|round| usize::from(round.member) == other);
         if state.changes == self.bounds.changes && !answers {
             state.applied[other] = state.applied[leader];
-            state.notes[other] = self.desk.no_notes();
             state.trim();
+        }
+    }
+
+    /// Reduces the state space: times serve only a member that may yet open a plane.
+    fn forget_needless_times(&self, state: &mut State) {
+        if state.changes == self.bounds.changes {
+            state.notes[usize::from(1 - state.leader)] = self.desk.no_notes();
+        }
+        let is_last_fence = state.fences.iter().flatten().count() == self.bounds.fences;
+        if is_last_fence && self.book.page(state.last()).fence().is_none() {
+            state.notes = [self.desk.no_notes(); 2];
         }
     }
 

@@ -204,15 +204,19 @@ fn old_plane_stops_writing_before_new_plane_starts() {
 #[test]
 fn failover_from_dead_host_waits_for_lease_to_expire() {
     let (mut world, storage, mut agents) = with_agents();
+    let killed = std::time::Instant::now();
     agents[0].kill();
     let pid = std::fs::read_to_string(world.file("east.pid")).unwrap();
     let pid = pid.trim().parse().ok().and_then(rustix::process::Pid::from_raw).unwrap();
     rustix::process::kill_process(pid, Signal::KILL).unwrap();
     world.kill_plane(EAST);
     storage.wait_for_writes("west");
+    let took = killed.elapsed();
     world.wait_for_users_on(WEST);
     let last = super::assert_last_was_failover(&world, 1);
-    assert!(waited(&last) >= WAIT_MS - 1, "{last:#}");
+    // The wait counts from the last renewal, and the agent sent five a second.
+    assert!(took >= Duration::from_millis(WAIT_MS - 1_000), "{took:?}: {last:#}");
+    assert!(waited(&last) < WAIT_MS, "it does not count from the fence: {last:#}");
     assert_eq!(storage.turns(), ["east", "west"]);
 }
 

@@ -235,19 +235,34 @@ fn planned_switch_waits_only_for_active_agents_confirmation() {
 #[test]
 fn silent_holder_is_awaited_exactly_until_lease_expires() {
     let (mut trio, mut east, mut west) = with_agents(Mode::Auto, terms());
-    east.turn(&mut trio, 2);
+    trio.run(secs(2));
+    // The leader must learn of a grant that a follower gives.
+    let follower = trio.leader().unwrap().0 % 3 + 1;
     let sent = trio.now;
+    east.turn(&mut trio, follower);
     trio.set_plane("east", false);
     // The east agent gets no more turns, as if cut off, and must rely on its own clock.
     trio.run_until("the fence", |t| has_taken_step(t, "fencing"));
-    let fenced = trio.now;
-    let took = run_until_step(&mut trio, &mut [&mut west], "fenced");
-    assert!(trio.now.since(fenced) >= terms().wait(), "{took:?}");
-    assert!(trio.now.since(fenced) < terms().wait() + ms(200), "{took:?}");
+    assert!(trio.now.since(sent) >= terms().act_for(), "until then, it might have come back");
+    run_until_step(&mut trio, &mut [&mut west], "fenced");
+    let took = trio.now.since(sent);
+    assert!(took >= terms().wait() && took < terms().wait() + ms(500), "{took:?}");
     assert!(trio.now.since(sent) > secs(5) && east.hold.right(trio.now).is_none());
     assert!(matches!(east.hold.order(trio.now), Some(HolderAction::Stop { .. })));
     run_until_step(&mut trio, &mut [&mut west], "verified");
     assert!(west.acts(trio.now) && trio.all_on("west"));
+}
+
+#[test]
+fn agent_that_renewed_just_before_the_fence_gets_the_whole_wait_to_report_a_failed_stop() {
+    let (mut trio, mut east, mut west) = with_agents(Mode::Ask, terms());
+    east.turn(&mut trio, 2);
+    trio.run(terms().renew);
+    start_switch(&mut trio, "west", SwitchKind::Forced);
+    trio.run_until("the fence", |t| has_taken_step(t, "fencing"));
+    let fenced = trio.now;
+    run_until_step(&mut trio, &mut [&mut west], "fenced");
+    assert!(trio.now.since(fenced) + ms(50) >= terms().wait(), "{:?}", trio.now.since(fenced));
 }
 
 #[test]

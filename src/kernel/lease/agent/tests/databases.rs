@@ -599,9 +599,8 @@ fn planned_move_gets_its_measurements_only_when_the_primary_is_prepared() {
     }
     host.entry.database.as_mut().unwrap().catch_up = Some(7);
     host.local.prepared_for = Some(3);
-    host.put(AgentInput::Followed(
-        [(host.agent.groups().next().unwrap().clone(), host.entry.clone())].into(),
-    ));
+    let group = host.agent.groups().next().unwrap().clone();
+    host.put(AgentInput::Followed([(group, host.entry.clone())].into()));
     assert_eq!(reports_in_two_seconds(&mut host), 0);
     host.local.prepared_for = Some(7);
     assert!(reports_in_two_seconds(&mut host) >= 6);
