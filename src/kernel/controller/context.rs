@@ -11,7 +11,7 @@ use super::limits;
 use super::member::clock::Clocks;
 use super::member::distances::Distances;
 use super::member::slowness::Speeds;
-use crate::lease::RenewalTimes;
+use crate::lease::{RenewalTimes, Silences};
 use crate::ledger::{Cluster, Ledger, Roster, Timing};
 
 /// The read-only context of the parts. Only the controller advances the time and applies entries.
@@ -37,6 +37,8 @@ pub(crate) struct Context {
     /// The renewals that this controller has seen as the leader.
     #[serde(default)]
     pub(crate) renewals: RenewalTimes,
+    #[serde(default)]
+    pub(crate) silences: Silences,
 }
 
 impl Context {

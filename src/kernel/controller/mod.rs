@@ -269,6 +269,7 @@ impl Controller {
                 distances,
                 speeds: Speeds::default(),
                 renewals: crate::lease::RenewalTimes::default(),
+                silences: crate::lease::Silences::default(),
             },
             out: Sink::default(),
             consensus,

@@ -66,7 +66,9 @@ impl Controller {
                     self.reads.on_readable(context, index)
                 }
                 ConsensusOutput::ReadAsked(note) => {
-                    self.cx.renewals.asked(note.map_or(Renewers::ANY, Renewers), self.cx.now);
+                    let renewers = note.map_or(Renewers::ANY, Renewers);
+                    self.cx.silences.asked(&self.cx.renewals, renewers, self.cx.now);
+                    self.cx.renewals.asked(renewers, self.cx.now);
                 }
                 ConsensusOutput::Role { term, leader, is_leader } => {
                     self.cx.renewals = match is_leader {

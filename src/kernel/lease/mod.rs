@@ -66,6 +66,7 @@ pub use lease_error::TenureError;
 pub use processes::{ProcessOrder, ProcessReport, ProcessState};
 pub use renewal::Unwell;
 pub use renewal::{Holder, ParseRunError, Refusal, Renewal, RenewalReply, Run};
+pub(crate) use renewal_times::Silences;
 pub use renewal_times::{RenewalTimes, Renewers};
 pub use settings::{Enforcement, Exclusive};
 pub use terms::{RenewalTimeouts, Terms, TermsError};

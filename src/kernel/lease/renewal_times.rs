@@ -5,6 +5,7 @@
 //! leader last saw its holder's name, or before this leader was elected. A lease counts from the sending.
 
 use std::collections::BTreeMap;
+use std::time::Duration;
 
 use biplane_model::bits::splitmix;
 use biplane_model::{HolderName, Moment, Pairs};
@@ -12,6 +13,9 @@ use serde::{Deserialize, Serialize};
 
 /// The number of bits that stand for one name.
 const BITS_OF_NAME: usize = 3;
+
+/// The shortest time between two renewals that is remembered as a silence.
+const SILENCE_MIN: Duration = Duration::from_secs(1);
 
 /// The holders whose renewals wait for a read, as a Bloom filter, because Raft has little room beside a read. A name
 /// that only seems to be among them lengthens a wait.
@@ -74,6 +78,35 @@ impl RenewalTimes {
     /// Returns when a read last seemed to name this holder.
     pub(crate) fn seen(&self, name: &HolderName) -> Option<Moment> {
         bits_of(name).map(|bit| self.by_bit.get(&bit).copied()).min().flatten()
+    }
+}
+
+/// A time without a renewal, which has ended.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub(crate) struct Silence {
+    pub(crate) length: Duration,
+    pub(crate) ended: Moment,
+}
+
+/// The last silence of each holder. No wait for a lease depends on it.
+#[derive(Clone, Debug, Default, Serialize, Deserialize)]
+pub(crate) struct Silences(#[serde(with = "Pairs")] BTreeMap<u8, Silence>);
+
+impl Silences {
+    /// Records a read that `times` does not have yet.
+    pub(crate) fn asked(&mut self, times: &RenewalTimes, renewers: Renewers, now: Moment) {
+        let Some(elected) = times.elected else { return };
+        for bit in renewers.bits() {
+            let length = now.since(times.by_bit.get(&bit).copied().unwrap_or(elected));
+            if length >= SILENCE_MIN {
+                self.0.insert(bit, Silence { length, ended: now });
+            }
+        }
+    }
+
+    /// Each renewal sets all bits of its name, so the silence of any of them is that holder's.
+    pub(crate) fn last_of(&self, name: &HolderName) -> Option<Silence> {
+        bits_of(name).filter_map(|bit| self.0.get(&bit).copied()).max_by_key(|it| it.ended)
     }
 }
 

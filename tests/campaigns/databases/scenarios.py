@@ -141,6 +141,18 @@ def primary_paused(lab, old, new):
     send(pids, signal.SIGCONT)
 
 
+def site_pauses(lab, old, new):
+    """The primary's machine stands still for 2 s, as for a snapshot."""
+    pids = lab.sites.processes(old)
+    lab.sites.cut_off(old)
+    send(pids, signal.SIGSTOP)
+    time.sleep(2)
+    send(pids, signal.SIGCONT)
+    lab.sites.heal()
+    time.sleep(LONG_ENOUGH / 2)
+    lab.await_writes(old)
+
+
 def site_cut_off(lab, old, new):
     """The site's local job keeps writing for as long as its server lets it."""
     lab.sites.cut_off(old)
@@ -380,6 +392,7 @@ SCENARIOS = {
         Scenario("failback", failback, moves=True, setup=Setup(group='failback = { after = "10s" }')),
         Scenario("database-dies", database_dies, moves=None),
         Scenario("primary-paused", primary_paused, moves=None),
+        Scenario("site-pauses", site_pauses, moves=False, lossless=True, **OWN_SERVERS),
         Scenario("site-cut-off", site_cut_off, moves=True, fences=True),
         Scenario("behind-power-loss", behind_then_power_loss, moves=True),
         Scenario("lagging-power-loss", lagging_power_loss, moves=True, max_loss=5),

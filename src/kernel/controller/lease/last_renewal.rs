@@ -12,6 +12,8 @@ const MISSED_RENEWALS: u32 = 2;
 pub(crate) struct LastRenewal {
     /// Absent if there was none since this leader's election.
     pub(crate) seen: Option<Moment>,
+    /// The end of their last silence, if each of them has had one.
+    pub(crate) resumed: Option<Moment>,
     /// The time from which the agents count as silent, unless they renew.
     pub(crate) silent_from: Moment,
     /// The time by which they must begin to stop, unless they renew.
@@ -33,9 +35,13 @@ impl LastRenewal {
         }
         let names = || agents().map(|(it, _)| &it.holder.name);
         let (last, terms) = (cx.renewals.last_of(names())?, lease.terms());
+        let missed = terms.renew * MISSED_RENEWALS;
+        let resumed =
+            |name| Some(cx.silences.last_of(name).filter(|it| it.length >= missed)?.ended);
         Some(Self {
+            resumed: names().map(resumed).min().flatten(),
             seen: names().filter_map(|it| cx.renewals.seen(it)).max(),
-            silent_from: last + terms.renew * MISSED_RENEWALS,
+            silent_from: last + missed,
             stop_at: last + terms.act_for(),
         })
     }

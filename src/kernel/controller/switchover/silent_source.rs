@@ -41,6 +41,12 @@ impl Source {
         let is_silent = last.silent_from <= now;
         match self {
             Self::Unknown { .. } if is_silent => Self::Silent,
+            // Health checks take about as long as a short pause, so the decision may come just after it.
+            Self::Unknown { .. }
+                if let Some(at) = last.resumed.filter(|at| now < *at + CHECKS_RECOVER) =>
+            {
+                Self::Back { at }
+            }
             Self::Unknown { failed_at } if last.seen >= Some(failed_at) => Self::Answers,
             Self::Silent if !is_silent => Self::Back { at: now },
             _ => self,

@@ -81,6 +81,7 @@ impl Fixture {
         let mut cx = Context {
             speeds: Speeds::default(),
             renewals: crate::lease::RenewalTimes::default(),
+            silences: crate::lease::Silences::default(),
             me: MemberId(1),
             incarnation: Incarnation(1),
             file: Arc::new(cluster),
