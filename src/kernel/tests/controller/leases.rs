@@ -235,7 +235,10 @@ fn planned_switch_waits_only_for_active_agents_confirmation() {
 #[test]
 fn silent_holder_is_awaited_exactly_until_lease_expires() {
     let (mut trio, mut east, mut west) = with_agents(Mode::Auto, terms());
-    trio.run(secs(2));
+    for _ in 0..10 {
+        east.turn(&mut trio, 2);
+        trio.run(ms(400));
+    }
     // The leader must learn of a grant that a follower gives.
     let follower = trio.leader().unwrap().0 % 3 + 1;
     let sent = trio.now;
