@@ -25,7 +25,7 @@ pub(crate) fn log_switchover(ledger: &Ledger, out: &mut Sink, id: SwitchoverId) 
     let kind = match s.state {
         // A drill's switchover is counted as a drill, not in the switchover metric.
         State::Done | State::Undone | State::Overtaken if s.drill.is_some() => "switchover",
-        // Nothing was rolled back, and nobody needs to be woken.
+        // Nothing was rolled back, so no operator needs to be woken.
         State::Undone if s.outcome.is(&reasons::precheck_source_well(&s.from)) => "switchover",
         State::Done => "switchover-done",
         State::Undone => "switchover-undone",

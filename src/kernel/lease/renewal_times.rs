@@ -11,7 +11,7 @@ use biplane_model::bits::splitmix;
 use biplane_model::{HolderName, Moment, Pairs};
 use serde::{Deserialize, Serialize};
 
-/// The number of bits that stand for one name.
+/// The number of bits that one name sets.
 const BITS_OF_NAME: usize = 3;
 
 /// The shortest time between two renewals that is remembered as a silence.
@@ -23,7 +23,7 @@ const SILENCE_MIN: Duration = Duration::from_secs(1);
 pub struct Renewers(pub [u8; 32]);
 
 impl Renewers {
-    /// Stands for a read of an older version, which names nobody.
+    /// Represents a read of an older version, which names no agent.
     pub(crate) const ANY: Self = Self([u8::MAX; 32]);
 
     pub fn add(&mut self, name: &HolderName) {

@@ -1,7 +1,7 @@
 //! Lets a source that has only paused go on.
 //!
 //! The other plane cannot begin before the lease of a silent agent has ended, and that wait counts from the last grant. So
-//! the fence can wait for as long as that agent would keep its service running, at no cost to users.
+//! the fence can wait for as long as that agent would keep its service running. That delays users only if the leader is lost too.
 
 use std::time::Duration;
 
@@ -20,7 +20,7 @@ const CHECKS_RECOVER: Duration = Duration::from_millis(2_500);
 /// Time between two looks at the agents of such a source. A renewal is no log entry, so it wakes no switchover.
 const LOOK_EVERY: Duration = Duration::from_millis(50);
 
-/// What a leader knows of the agents of a failover's source.
+/// The state of the agents of a failover's source, as the leader knows it.
 #[derive(Clone, Copy, Debug, Serialize, Deserialize)]
 pub(super) enum Source {
     /// Their next renewal is not overdue yet.
