@@ -18,6 +18,9 @@ use super::{Files, locked, wire};
 const OBEYED: &str = "obeyed";
 /// Time between two reports of progress. Each may be an entry of the log.
 const TELL_EVERY: Duration = Duration::from_secs(1);
+/// Time for which a command waits for an agent that has just been started, and then for its application.
+const AGENT_STARTS: Duration = Duration::from_secs(5);
+const CONNECT_EVERY: Duration = Duration::from_millis(50);
 
 /// Tells the operator how far a request has got.
 #[derive(Clone, Debug)]
@@ -51,6 +54,22 @@ fn socket(directory: &Path) -> io::Result<PathBuf> {
     Ok(run_path("socket", &directory.canonicalize()?))
 }
 
+/// Waits for an agent that has yet to listen, as just after `systemctl restart`.
+async fn connect(directory: &Path, progress: impl Fn(&str)) -> io::Result<UnixStream> {
+    use io::ErrorKind::{ConnectionRefused, NotFound};
+    let began = Instant::now();
+    loop {
+        let connected = async { UnixStream::connect(socket(directory)?).await }.await;
+        let is_absent =
+            matches!(&connected, Err(it) if matches!(it.kind(), NotFound | ConnectionRefused));
+        if !is_absent || began.elapsed() >= AGENT_STARTS {
+            return connected;
+        }
+        progress("waiting for the agent to start");
+        tokio::time::sleep(CONNECT_EVERY).await;
+    }
+}
+
 /// Asks the agent on this host, whose store has `directory`. `progress` gets what it is doing.
 ///
 /// # Errors
@@ -60,7 +79,7 @@ pub async fn ask(
     request: &FilesRequest,
     progress: impl Fn(&str),
 ) -> io::Result<FilesAnswer> {
-    let mut stream = UnixStream::connect(socket(directory)?).await?;
+    let mut stream = connect(directory, &progress).await?;
     wire::send(&mut stream, request).await?;
     loop {
         let answer: FilesAnswer = wire::receive(&mut stream).await?;
@@ -183,6 +202,12 @@ impl Files {
             .then(|| self.asked.try_lock())
             .transpose()
             .map_err(is_busy)?;
+        if matches!(action, FilesAction::MoveIn | FilesAction::MoveOut | FilesAction::RollBack) {
+            let knows_role =
+                self.until(|it| (!it.entry.as_ref()?.is_active || it.is_serving()).then_some(()));
+            // Each action says what is wrong with a host that does not get there.
+            let _ = tokio::time::timeout(AGENT_STARTS, knows_role).await;
+        }
         let named = || set.clone().ok_or_else(|| io::Error::other("name a set"));
         let own = tell.clone();
         let answer = match action {

@@ -85,7 +85,7 @@ def hooks_become_a_volume(lab, old):
     for site in "west", "east":
         lab.agent_file(site).write_text(agents[site])
         lab.restart_agent(site)
-    until("the application", lambda: lab.runs_on("east") and lab.has("east", "test -e /run/runs"))
+    # Like a script, this does not wait for the agent that it has just restarted.
     lab.files("east", "move-in")
     lab.settle("east")
     lab.switch("west")
