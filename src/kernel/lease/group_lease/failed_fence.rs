@@ -1,11 +1,14 @@
 //! An agent that cannot stop its service. The end of its lease then proves nothing, even if it falls silent. The fence
 //! waits until it confirms the stop, its host is cut off, or an operator removes it. Since ruleset 15.
 
+use std::collections::BTreeSet;
+
 use biplane_model::{HolderName, HostName};
 
 use super::{GroupLease, RegistrationState};
 use crate::lease::lease_error::{LeaseResult, TenureError};
 use crate::lease::processes::{ProcessReport, ProcessState};
+use crate::lease::renewal::{Holder, Run};
 
 pub(crate) struct FailedFence<'a> {
     pub(crate) agent: &'a HolderName,
@@ -17,7 +20,7 @@ impl GroupLease {
     /// Records the report for each process of that name, because a new one cannot register during the fence.
     pub(crate) fn note_failed_fence(
         &mut self,
-        agent: &HolderName,
+        agent: &Holder,
         report: &ProcessReport,
     ) -> LeaseResult {
         let fence = self.fence.as_ref().ok_or(TenureError::NotFenced {})?;
@@ -25,11 +28,31 @@ impl GroupLease {
             return Err(TenureError::NotFenced {});
         }
         for (registered, known) in &mut self.seats {
-            if registered.plane == report.plane && registered.holder.name == *agent {
+            // A process's own word stands until it confirms its stop.
+            let has_own_word = known.fence_failed_by == Some(registered.holder.run);
+            if registered.plane == report.plane
+                && registered.holder.name == agent.name
+                && !has_own_word
+            {
                 known.processes = Some(Box::new(report.clone()));
+                known.fence_failed_by = Some(agent.run);
             }
         }
         Ok(())
+    }
+
+    /// Forgets what `agent`, or its earlier processes `after`, have said of a fence that has now succeeded. Returns
+    /// whether they had said anything.
+    pub(super) fn forget_failed_fence(&mut self, agent: &Holder, after: &BTreeSet<Run>) -> bool {
+        let mut is_changed = false;
+        for (registered, known) in &mut self.seats {
+            let Some(run) = known.fence_failed_by else { continue };
+            if registered.holder.name == agent.name && (run == agent.run || after.contains(&run)) {
+                (known.processes, known.fence_failed_by) = (None, None);
+                is_changed = true;
+            }
+        }
+        is_changed
     }
 
     /// Returns the first agent that the present fence waits for, and that has said that it cannot stop.

@@ -104,9 +104,7 @@ pub(crate) fn note_processes(
         report.units = if has_units { report.units } else { UnitFacts::default() };
         report.units.bound();
         match change_lease(&mut ledger.leases, entry, &group, |lease| match report.state {
-            ProcessState::FenceFailed if has_units => {
-                lease.note_failed_fence(&holder.name, &report)
-            }
+            ProcessState::FenceFailed if has_units => lease.note_failed_fence(holder, &report),
             _ => lease.note_processes(holder, report),
         }) {
             Ok(()) => {
