@@ -66,6 +66,9 @@ pub struct Topology {
     pub other: Address,
     pub max_loss: MaxLoss,
     pub promotions: Promotions,
+    /// Whether `activate` must let no commit be acknowledged without the standby. Only for an engine whose
+    /// `local_facts` have offered that.
+    pub commits_wait: bool,
 }
 
 /// A failed step. The text says what happened and what to do, and holds no password.
@@ -146,7 +149,7 @@ pub trait Engine: fmt::Debug + Send + Sync {
 
     /// Makes the server the primary, however long that takes. A standby first applies all that it
     /// has received. A primary that already accepts writes is not restarted. Any other server
-    /// begins with commits that do not wait for a standby.
+    /// begins with commits that do not wait for a standby, unless `topology.commits_wait`.
     async fn activate(&self, topology: &Topology) -> Result<(), EngineError>;
 
     /// Makes the server a standby of `topology.other`, and never a primary on the way.

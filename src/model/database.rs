@@ -238,6 +238,9 @@ pub struct LocalFacts {
     pub confirmed: Option<u64>,
     /// The log index of the planned move for which this primary has done what shortens its stop.
     pub prepared_for: Option<u64>,
+    /// Whether the server can become the primary with commits that already wait for the standby.
+    #[serde(default)]
+    pub can_begin_synchronous: bool,
 }
 
 /// The promotions before the present lease, so that the next history can be numbered above theirs.

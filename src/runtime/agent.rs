@@ -545,8 +545,8 @@ impl RunningAgent {
             match output {
                 None => return,
                 Some(AgentOutput::WaitUntil(at)) => self.wake = at,
-                Some(AgentOutput::Run { group, hook, epoch, reason, by }) => {
-                    self.run_hook(group, hook, epoch, (reason, by));
+                Some(AgentOutput::Run { group, hook, epoch, reason, by, commits_wait }) => {
+                    self.run_hook(HookOrder { group, hook, epoch, reason, by, commits_wait });
                 }
                 Some(AgentOutput::Kill { group }) => {
                     if let Some(kill) = self.kills.get(&group) {
@@ -600,13 +600,8 @@ impl RunningAgent {
         });
     }
 
-    fn run_hook(
-        &mut self,
-        group: GroupName,
-        hook: HookKind,
-        epoch: Option<Epoch>,
-        (reason, by): (&'static str, Moment),
-    ) {
+    fn run_hook(&mut self, order: HookOrder) {
+        let HookOrder { group, hook, epoch, .. } = order.clone();
         let kill = CancellationToken::new();
         let into = self.input_sender.clone();
         self.kills.insert(group.clone(), kill.clone());
@@ -618,7 +613,6 @@ impl RunningAgent {
         };
         let extent =
             if locked(&self.machine).is_revoked(&group) { Extent::Site } else { Extent::OwnServer };
-        let name = group.clone();
         let stops = matches!(hook, HookKind::Deactivate | HookKind::Fence);
         let gate = self.gate.clone().filter(|_| stops);
         let way = (group.clone(), self.settings.plane.clone());
@@ -626,7 +620,6 @@ impl RunningAgent {
             gate.starts(&way, epoch);
         }
         self.tasks.spawn(async move {
-            let order = HookOrder { group, hook, epoch, reason, by };
             let well = match parts {
                 Some(parts) => parts.run(order, extent, stop, kill).await,
                 None => false,
@@ -637,7 +630,7 @@ impl RunningAgent {
                     Some(gate) => gate.close(way).await.is_ok(),
                     None => true,
                 };
-            let _ = into.send(AgentInput::HookEnded { group: name, hook, well }).await;
+            let _ = into.send(AgentInput::HookEnded { group, hook, well }).await;
         });
     }
 
@@ -700,7 +693,8 @@ async fn fence_all(settings: &AgentSettings, groups: &Groups) {
         }
         let (hook, reason) = (HookKind::Fence, "the agent cannot start");
         let by = Clock.now() + settings.first_fence;
-        let order = HookOrder { group: group.clone(), hook, epoch: None, reason, by };
+        let order =
+            HookOrder { group: group.clone(), hook, epoch: None, reason, by, commits_wait: false };
         let kill = CancellationToken::new();
         let fence = parts.run(order, Extent::OwnServer, parts.stop_without_lease(), kill.clone());
         within(settings.first_fence, &kill, fence).await;

@@ -128,7 +128,7 @@ impl Server {
             history: self.history.to_string(),
             position: Some(self.log.len() as u64),
             streaming: self.streaming,
-            synchronous: self.synchronous,
+            synchronous: self.synchronous && self.role == DatabaseRole::Primary,
             fork: self.fork.clone(),
             ..DatabaseState::default()
         }

@@ -21,8 +21,6 @@ labelled! {
         StandbyBehind = "standby behind",
         /// The failed plane's agent answers, and cannot stop the service.
         StopUnconfirmed = "stop unconfirmed",
-        /// With `max_loss = "none"`, a primary fails before its standby has followed it.
-        NewPrimary = "new primary",
     }
 }
 
@@ -81,7 +79,7 @@ impl Protection {
     }
 
     /// Returns whether the last lease went to a server that no standby has followed.
-    pub(crate) fn is_new(&self) -> bool {
+    fn is_new(&self) -> bool {
         self.protected.is_none() || self.primary != self.protected || self.is_lease_lost
     }
 

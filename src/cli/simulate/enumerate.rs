@@ -36,13 +36,21 @@ struct Violation {
 
 pub(super) fn run(args: &SimulateArgs, json: bool) -> Result<Exit, Failure> {
     let runs = args.runs.map_or(usize::MAX, usize::from);
-    let cases = sample(cases(1), runs.div_ceil(RUNS_EACH));
-    let faults_each = runs / cases.len() - 1;
+    let (mut cases, text) = (cases(1), args.matching.as_deref().unwrap_or_default());
+    cases.retain(|it| it.to_string().contains(text));
+    if cases.is_empty() {
+        return Err(Failure::usage(
+            format!("no case contains `{text}`"),
+            "`biplane simulate --enumerate --runs 40` shows how cases are named",
+        ));
+    }
+    let cases = sample(cases, runs.div_ceil(RUNS_EACH));
+    let faults_each = (runs / cases.len()).saturating_sub(1);
     let done = AtomicUsize::new(0);
     let run_case = |case: &Case| {
         let outcome = case.run(faults_each);
         let nth = done.fetch_add(1, Ordering::Relaxed) + 1;
-        eprint_line(&format!("{nth}/{} {case}", cases.len()));
+        eprint_line(&format!("{nth}/{} {case}: {}", cases.len(), counts(&outcome)));
         outcome
     };
     let run_nth = |nth| cases.get(usize::try_from(nth).ok()?).map(run_case);
@@ -54,6 +62,12 @@ pub(super) fn run(args: &SimulateArgs, json: bool) -> Result<Exit, Failure> {
     }
     output(json, &report, || report.text())?;
     Ok(if report.violations.is_empty() { Exit::Done } else { Exit::Failed })
+}
+
+/// Says what a case has found, so that a run of hours tells its result as it goes.
+fn counts(Outcome { runs, excepted, findings }: &Outcome) -> String {
+    let excepted = excepted.iter().map(|(exception, runs)| format!(", {runs} {exception}"));
+    format!("{runs} runs, {} violations{}", findings.len(), String::from_iter(excepted))
 }
 
 impl Report {

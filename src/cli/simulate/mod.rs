@@ -39,6 +39,9 @@ pub struct SimulateArgs {
     /// try a sample of about that many
     #[arg(long, conflicts_with_all = ["files", "search", "compare", "seeds", "time", "cluster", "trial", "shrink", "out", "profile", "storage", "trace", "story"])]
     enumerate: bool,
+    /// Enumerate only the cases whose line of progress contains this text, such as "mode auto"
+    #[arg(long, value_name = "TEXT", requires = "enumerate")]
+    matching: Option<String>,
     /// Test the plane comparison on a model of services: faults for each seed, and a day without faults for every 100
     /// [default: 1000 seeds]
     #[arg(long, conflicts_with_all = ["files", "search", "time", "cluster", "trial", "shrink", "out", "profile", "storage", "trace", "story"])]

@@ -64,6 +64,8 @@ pub(crate) struct Mysql {
     is_open: AtomicBool,
     /// Whether it answered the last reading as a former primary that refuses writes.
     is_closed: AtomicBool,
+    /// Whether it had the plugin for commits that wait, when a step last looked.
+    has_semisync: AtomicBool,
 }
 
 impl Mysql {
@@ -79,11 +81,17 @@ impl Mysql {
             progress: Progress::default(),
             is_open: AtomicBool::new(false),
             is_closed: AtomicBool::new(false),
+            has_semisync: AtomicBool::new(false),
         }
     }
 
     async fn connect(&self, purpose: Purpose) -> Result<Session, Failure> {
         Session::local(&self.settings.login, &self.settings.local, purpose).await
+    }
+
+    async fn note_semisync(&self, session: &mut Session) -> Result<(), EngineError> {
+        self.has_semisync.store(semisync::is_installed(session).await?, Ordering::SeqCst);
+        Ok(())
     }
 }
 
@@ -101,18 +109,20 @@ impl Engine for Mysql {
         self.stop_writes(Haste::DEACTIVATE).await
     }
 
-    async fn activate(&self, _: &Topology) -> Result<(), EngineError> {
+    async fn activate(&self, topology: &Topology) -> Result<(), EngineError> {
         let _clear = ClearOnDrop(&self.progress);
-        self.promote().await
+        self.promote(topology.commits_wait).await
     }
 
     async fn follow(&self, topology: &Topology, discard: Option<&str>) -> Result<(), EngineError> {
         let _clear = ClearOnDrop(&self.progress);
-        self.become_standby(&topology.other, discard).await
+        self.become_standby(&topology.other, discard).await?;
+        self.note_semisync(&mut self.connect(Purpose::Client).await?).await
     }
 
     async fn set_synchronous(&self, on: bool) -> Result<(), EngineError> {
         let session = &mut self.begin_step().await?;
+        self.note_semisync(session).await?;
         if on { semisync::turn_on(session).await } else { semisync::turn_off(session).await }
     }
 
@@ -132,7 +142,8 @@ impl Engine for Mysql {
         // Without a restart, an administrator has made the server read-only on purpose.
         let awaits_opening = self.is_closed.load(Ordering::SeqCst)
             && self.record.read().is_ok_and(|it| it.writer != self.process_id());
-        LocalFacts { awaits_opening, ..LocalFacts::default() }
+        let can_begin_synchronous = self.has_semisync.load(Ordering::SeqCst);
+        LocalFacts { awaits_opening, can_begin_synchronous, ..LocalFacts::default() }
     }
 
     fn has_process(&self) -> Option<bool> {

@@ -33,7 +33,7 @@ async fn end_backups(session: &mut Session) -> Result<(), EngineError> {
 }
 
 impl Mysql {
-    pub(super) async fn promote(&self) -> Result<(), EngineError> {
+    pub(super) async fn promote(&self, commits_wait: bool) -> Result<(), EngineError> {
         if matches!(self.record.read()?.phase, Phase::Cloning { .. }) {
             let text = "the server is being cloned, and its data is incomplete: \
                  let it finish while the other server is the primary";
@@ -61,6 +61,10 @@ impl Mysql {
         })?;
         // Its data is now the original.
         self.note_missing_rows(None)?;
+        // Any earlier, it would hold up the applier. Enabling it again would release the commits that wait.
+        if commits_wait && semisync::Waiting::read(session).await?.is_none() {
+            semisync::enable(session).await?;
+        }
         if !snapshot.is_writable {
             session.run("SET GLOBAL read_only = OFF").await?;
         }

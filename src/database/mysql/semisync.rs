@@ -43,6 +43,10 @@ pub(super) async fn status(session: &mut Session) -> Result<Row, Failure> {
     session.variables("SHOW GLOBAL STATUS LIKE 'Rpl_semi_sync%'").await
 }
 
+pub(super) async fn is_installed(session: &mut Session) -> Result<bool, Failure> {
+    Ok(variables(session).await?.has("rpl_semi_sync_source_enabled"))
+}
+
 fn is_ours(variables: &Row) -> bool {
     variables.number("rpl_semi_sync_source_timeout") == TIMEOUT_MS
 }
@@ -65,6 +69,11 @@ pub(super) async fn turn_on(session: &mut Session) -> Result<(), EngineError> {
              run `biplane database check` on its host";
         return Err(EngineError(text.to_owned()));
     }
+    enable(session).await
+}
+
+/// Like `turn_on`, for a server that has no standby yet.
+pub(super) async fn enable(session: &mut Session) -> Result<(), EngineError> {
     // A server that has fallen back waits again only after it was turned off.
     release(session).await?;
     let settings = format!(

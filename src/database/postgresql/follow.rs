@@ -78,7 +78,8 @@ impl Server {
                     .into(),
             ));
         }
-        self.stream_from(&primary).await
+        self.stream_from(&primary).await?;
+        self.prepare_commits(topology.max_loss).await
     }
 
     pub(super) async fn stop_standby(&self) -> Result<()> {
@@ -170,7 +171,9 @@ impl Server {
     /// Starts or reloads a server that has `standby.signal`.
     async fn start_recovery(&self) -> Result<Session> {
         self.prepare_recovery()?;
-        self.stop_waiting_for_standby()?;
+        if !self.records.is_set(Flag::Synchronous)? {
+            self.stop_waiting_for_standby()?;
+        }
         self.start().await?;
         self.wait_until_ready().await
     }

@@ -61,7 +61,7 @@ use biplane_model::{Concern, DatabaseState, Epoch, LocalFacts};
 use tokio::sync::Mutex;
 use tokio::time::Instant;
 
-use self::record::Records;
+use self::record::{Flag, Records};
 use self::state::Observer;
 use self::timeline::Lsn;
 use crate::engine::{Engine, EngineContext, EngineError, Finding, Scope, Topology};
@@ -167,7 +167,11 @@ impl Engine for Postgresql {
 
     fn local_facts(&self) -> LocalFacts {
         let confirmed = self.0.confirmed.load(Ordering::SeqCst);
-        LocalFacts { confirmed: (confirmed > 0).then_some(confirmed), ..LocalFacts::default() }
+        LocalFacts {
+            confirmed: (confirmed > 0).then_some(confirmed),
+            can_begin_synchronous: self.0.records.is_set(Flag::Synchronous).unwrap_or(false),
+            ..LocalFacts::default()
+        }
     }
 
     async fn fence(&self) -> Result<()> {
@@ -179,7 +183,7 @@ impl Engine for Postgresql {
     }
 
     async fn activate(&self, topology: &Topology) -> Result<()> {
-        self.0.activate(&topology.promotions).await
+        self.0.activate(topology).await
     }
 
     async fn follow(&self, topology: &Topology, discard: Option<&str>) -> Result<()> {

@@ -10,7 +10,7 @@ use super::record::{Comparison, Flag, Rejoin};
 use super::renumber::timeline_to_outrank;
 use super::state::Progress;
 use super::{POLL, Result, Server, files};
-use crate::engine::EngineError;
+use crate::engine::{EngineError, Topology};
 
 /// Time for which queries on a PostgreSQL standby may hold up its promotion.
 const CONFLICT_TIME: Duration = Duration::from_secs(1);
@@ -37,7 +37,7 @@ fn in_background(command: &str) -> String {
 }
 
 impl Server {
-    pub(super) async fn activate(&self, promotions: &Promotions) -> Result<()> {
+    pub(super) async fn activate(&self, topology: &Topology) -> Result<()> {
         if self.records.load::<Rejoin>()?.is_some() || self.is_empty()? {
             return Err(EngineError(format!(
                 "the data in {} is incomplete, so this server cannot become the primary: run the \
@@ -46,10 +46,10 @@ impl Server {
             )));
         }
         if !self.has_standby_data()? {
-            self.prepare_new_timeline(promotions).await?;
+            self.prepare_new_timeline(&topology.promotions).await?;
         }
         tokio::select! {
-            promoted = self.promote(promotions) => return promoted,
+            promoted = self.promote(topology) => return promoted,
             () = self.await_hung_program() => {}
         }
         // PostgreSQL cannot go on if that program is killed, and it calls none after a restart.
@@ -57,7 +57,7 @@ impl Server {
             "restarting PostgreSQL, because its promotion waits for a program such as restore_command"
         );
         self.halt().await?;
-        self.promote(promotions).await
+        self.promote(topology).await
     }
 
     /// Makes a stopped former primary resume through a promotion, if the other server may have been promoted since.
@@ -112,7 +112,7 @@ impl Server {
         Ok(())
     }
 
-    async fn promote(&self, promotions: &Promotions) -> Result<()> {
+    async fn promote(&self, Topology { promotions, commits_wait, .. }: &Topology) -> Result<()> {
         let standby = self.has_standby_data()?;
         // This is read before any wait, so that a server that the guard stops meanwhile is not started again.
         let phase = self.postmaster()?.map(|postmaster| postmaster.phase);
@@ -127,7 +127,11 @@ impl Server {
         }
 
         if standby || phase != Some(Phase::Ready) {
-            self.stop_waiting_for_standby()?;
+            if *commits_wait {
+                self.configure_waiting()?;
+            } else {
+                self.stop_waiting_for_standby()?;
+            }
             if standby && is_down {
                 // Without a promotion, it would continue a timeline that another server has used.
                 self.write_standby_signal()?;
@@ -140,6 +144,9 @@ impl Server {
             }
         }
         let session = self.wait_until_ready().await?;
+        if *commits_wait {
+            self.wait_from_now_on(&session).await?;
+        }
         if let Err(error) = self.close_to_packages(true) {
             tracing::warn!(%error, "the package could start this primary without a lease");
         }

@@ -4,6 +4,7 @@
 use std::sync::Arc;
 use std::time::Duration;
 
+use biplane_model::MaxLoss;
 use tokio::time::{Instant, sleep};
 
 use super::record::Flag;
@@ -55,7 +56,6 @@ impl Server {
             }
             return wait_for_setting(&self.connect_local().await?, "").await;
         }
-        let _changing = self.changing_synchronous.lock().await;
         let session = self.connect_local().await?;
         if let Some(level) = weak_commit_levels(&session).await?.first() {
             return Err(EngineError(format!(
@@ -65,12 +65,33 @@ impl Server {
         }
         if session.setting(SETTING).await? != STANDBY_NAME {
             wait_for_named_standby(&session).await?;
+        }
+        self.wait_from_now_on(&session).await
+    }
+
+    /// Lets each commit wait for the standby. On a standby, that takes effect with its promotion.
+    pub(super) async fn wait_from_now_on(&self, session: &Session) -> Result<()> {
+        let _changing = self.changing_synchronous.lock().await;
+        if session.setting(SETTING).await? != STANDBY_NAME {
             self.records.clear(Flag::Synchronous)?;
         }
-        self.configure(&[(SETTING, STANDBY_NAME)])?;
+        self.configure_waiting()?;
         self.reload()?;
-        wait_for_setting(&session, STANDBY_NAME).await?;
+        wait_for_setting(session, STANDBY_NAME).await?;
         self.confirm().await
+    }
+
+    pub(super) fn configure_waiting(&self) -> Result<()> {
+        self.configure(&[(SETTING, STANDBY_NAME)]).map(drop)
+    }
+
+    /// Prepares a standby's commits for `max_loss`, so that its promotion need not wait for the checkpoints of `confirm`.
+    pub(super) async fn prepare_commits(&self, max_loss: MaxLoss) -> Result<()> {
+        let session = self.connect_local().await?;
+        if max_loss == MaxLoss::None && weak_commit_levels(&session).await?.is_empty() {
+            return self.wait_from_now_on(&session).await;
+        }
+        self.stop_waiting_for_standby()
     }
 
     /// Waits until the setting binds every commit, and records that.

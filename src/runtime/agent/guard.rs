@@ -217,6 +217,7 @@ impl Guard<'_> {
             epoch: None,
             reason: "no agent has renewed its lease",
             by: in_time.min(Clock.now() + time_limit),
+            commits_wait: false,
         };
         let kill = CancellationToken::new();
         let stop = group.stop_under_lease();

@@ -26,6 +26,8 @@ pub(super) struct HookOrder {
     pub(super) epoch: Option<Epoch>,
     pub(super) reason: &'static str,
     pub(super) by: Moment,
+    /// Whether the primary that it starts must acknowledge no commit without the standby.
+    pub(super) commits_wait: bool,
 }
 
 /// Runs the hooks of one agent.

@@ -121,7 +121,8 @@ impl Case {
         }
         times.push(last + 4 * LONG_WAIT);
         let faults = (0..FAULTS.len()).filter(|it| FAULTS[*it].setups.contains(&self.setup));
-        let struck = faults.flat_map(|fault| [(fault, 0), (fault, 1)]);
+        let struck =
+            faults.flat_map(|fault| FAULTS[fault].planes().map(move |plane| (fault, plane)));
         struck
             .flat_map(|(fault, plane)| times.iter().map(move |&at| Strike { fault, plane, at }))
             .collect()

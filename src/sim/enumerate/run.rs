@@ -3,7 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use biplane_kernel::ledger::AskState;
-use biplane_model::{AskId, GroupName, MaxLoss};
+use biplane_model::{AskId, GroupName};
 
 use super::Case;
 use super::tables::{Decider, Limit, Setup};
@@ -179,8 +179,5 @@ fn exception(case: &Case, world: &World, name: &GroupName) -> Option<Exception> 
         return Some(Exception::StopUnconfirmed);
     }
     let max_loss = world.cluster().groups[name].database.as_ref()?.max_loss;
-    if world.database()?.loses_more_than(healthy, max_loss) {
-        return Some(Exception::StandbyBehind);
-    }
-    (max_loss == MaxLoss::None && world.protection().is_new()).then_some(Exception::NewPrimary)
+    world.database()?.loses_more_than(healthy, max_loss).then_some(Exception::StandbyBehind)
 }

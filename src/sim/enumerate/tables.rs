@@ -167,6 +167,11 @@ impl Fault {
         self.slows_by + self.found_after + self.then.after
     }
 
+    /// Returns the planes to strike. A fault that names none, such as a gateway's, is the same for both.
+    pub(super) fn planes(&self) -> std::ops::Range<usize> {
+        0..if self.stages().any(|(_, action)| action.contains('$')) { 2 } else { 1 }
+    }
+
     /// Returns each action with its delay.
     pub(super) fn stages(&self) -> impl Iterator<Item = (Micros, &'static str)> {
         let stages = [Stage { after: 0, actions: self.actions }, self.then];
@@ -198,7 +203,7 @@ pub(super) const FAULTS: &[Fault] = &[
         database on $plane cannot-replicate for 3600s"),
     fault(DATABASES, "database on $plane crashes for 3600s"),
     fault(&[Database], "database on $plane hangs for 3600s").found_after(10),
-    Fault { slows_by: START, ..fault(&[Database], "database on $plane starts-slowly for 3600s") },
+    Fault { slows_by: START, ..fault(&[Database, Synchronous], "database on $plane starts-slowly for 3600s") },
     Fault { slows_by: START, ..fault(&[Database], "database on $plane crashes for 1s; database on $plane starts-slowly for 3600s") },
     fault(&[Database], "database on $plane crashes for 3600s; agent $agent host-dies for 5s"),
     fault(&[Database, Synchronous], "database on $plane hangs for 3600s").then(7, SITE_LOST),

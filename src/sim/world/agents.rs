@@ -262,9 +262,11 @@ impl Holders {
                 let host = &mut self.hosts[which];
                 host.wake = host.clock.when(moment).unwrap_or(Micros::MAX);
             }
-            AgentOutput::Run { group, hook, epoch, by, .. } if self.runs_engine(which, &group) => {
+            AgentOutput::Run { group, hook, epoch, by, commits_wait, .. }
+                if self.runs_engine(which, &group) =>
+            {
                 let number = env.next_number();
-                let takes = self.begin_step(env, which, (hook, epoch), by);
+                let takes = self.begin_step(env, which, (hook, epoch), by, commits_wait);
                 self.hosts[which].hooks.insert(group.clone(), (hook, epoch, number));
                 let end = HookEnd { which, life, group, number, killed: false };
                 env.queue.put(env.now + takes, Event::Holder(HolderEvent::HookEnds(end)));

@@ -69,6 +69,16 @@ def planned_and_back(lab, old, new):
     planned(lab, new, old)
 
 
+def target_lost(lab, old, new):
+    """The new primary's site is lost just after its first write, whether or not the old one follows it yet."""
+    since = time.monotonic()
+    lab.command("switch", GROUP, "--to", new, "--no-wait")
+    until(f"a write on {new}", lambda: lab.clients.latest(new, since), every=0.005)
+    lab.power_off(new)
+    lab.await_writes(old)
+    lab.power_on(new)
+
+
 def drill(lab, old, new):
     lab.command("drill", "start", GROUP, "--stay", "5s")
     lab.await_writes(old)
@@ -411,6 +421,8 @@ SCENARIOS = {
         Scenario("agent-dead-cut-off", agent_dead_cut_off, moves=True, fences=True),
         Scenario("packet-filter", packet_filter, moves=True, setup=Setup(packet_filter=True), fences=True),
         Scenario("sync-replication-cut", replication_cut, moves=False, lossless=True, max_loss=0),
+        Scenario("sync-planned", planned_and_back, moves=True, max_loss=0, **PLANNED, **OWN_SERVERS),
+        Scenario("sync-target-lost", target_lost, moves=True, lossless=True, max_loss=0, fences=True, **OWN_SERVERS),
         Scenario("sync-power-loss", power_loss, moves=True, max_loss=0),
         Scenario("replay-blocked", administrator.replay_blocked, **UNNOTICED, **OWN_SERVERS),
         Scenario("replay-just-blocked", administrator.replay_just_blocked, moves=True, **PLANNED, **OWN_SERVERS),

@@ -243,6 +243,20 @@ async fn synchronous_commits_wait_and_no_fence_acknowledges_them() {
     eventually(purged).await;
     west.follow().await;
     assert_eq!(west.ids().await, [1, 2, 3, 4]);
+
+    // A new primary's first commit waits for the old one.
+    assert!(west.engine.local_facts().can_begin_synchronous);
+    east.engine.deactivate().await.unwrap();
+    let topology = crate::engine::Topology { commits_wait: true, ..west.topology.clone() };
+    west.engine.activate(&topology).await.unwrap();
+    assert!(west.engine.state().await.synchronous);
+    let mut client = west.root().await;
+    let commit =
+        tokio::spawn(async move { client.run("INSERT INTO shop.orders (id) VALUES (5)").await });
+    let waits = async || semisync::Waiting::read(&mut west.root().await).await.unwrap();
+    eventually(async || waits().await.unwrap().sessions == 1).await;
+    east.follow().await;
+    commit.await.unwrap().unwrap();
 }
 
 #[tokio::test(flavor = "multi_thread")]

@@ -91,6 +91,7 @@ impl Site {
             own,
             other,
             promotions: Default::default(),
+            commits_wait: false,
             max_loss: MaxLoss::AtMost(Duration::from_secs(10)),
         };
         Self { engine: engine(settings, root), topology, link, directory, _template: template }

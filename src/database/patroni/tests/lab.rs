@@ -157,6 +157,7 @@ impl Site {
             other: address(other),
             max_loss,
             promotions: Default::default(),
+            commits_wait: false,
         };
         let engine = Patroni::new(settings, context);
         Self { engine, topology, hosts, directory: directory.to_owned(), route }

@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use biplane_model::{ConcernKind, DatabaseRole, Promotions};
+use biplane_model::{ConcernKind, DatabaseRole, MaxLoss, Promotions};
 use rustix::process::Signal;
 use tokio::time::timeout;
 
@@ -130,4 +130,29 @@ async fn rebuild_deletes_nothing_if_the_copy_would_fail_and_ends_an_earlier_copy
     west.engine.give_up_data(&west.topology, None).await.unwrap();
     let (earlier, ()) = tokio::join!(earlier, west.follow());
     assert!(was_deleted(&data) && earlier.unwrap_err().0.contains("SIGKILL"));
+}
+
+#[tokio::test]
+#[ignore = "needs PostgreSQL"]
+async fn first_commit_after_a_promotion_waits_for_the_old_primary() {
+    let Lab { east, west, .. } = &Lab::new(Style::Plain).await;
+    assert!(!west.engine.local_facts().can_begin_synchronous);
+    west.follow().await;
+    assert!(west.engine.local_facts().can_begin_synchronous);
+
+    // The second move promotes a standby that is not prepared for it.
+    for (old, new) in [(east, west), (west, east)] {
+        old.engine.deactivate().await.unwrap();
+        new.engine
+            .activate(&Topology { commits_wait: true, ..new.topology.clone() })
+            .await
+            .unwrap();
+        assert!(new.state().await.synchronous);
+        let mut commit = std::pin::pin!(new.insert(1));
+        assert!(timeout(Duration::from_millis(500), &mut commit).await.is_err());
+        let without_preparation =
+            Topology { max_loss: MaxLoss::AtMost(Duration::from_secs(10)), ..old.topology.clone() };
+        old.engine.follow(&without_preparation, None).await.unwrap();
+        timeout(Duration::from_secs(60), commit).await.unwrap();
+    }
 }

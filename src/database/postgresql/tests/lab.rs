@@ -113,6 +113,7 @@ impl Site {
             other: address(other),
             max_loss: MaxLoss::None,
             promotions: Default::default(),
+            commits_wait: false,
         };
         Self { engine: Postgresql::new(settings, context), topology, home, style }
     }

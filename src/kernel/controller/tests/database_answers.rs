@@ -69,6 +69,7 @@ fn tell(f: &mut Fixture, at: &str, state: DatabaseState, replication: Option<Rep
         key: String::new(),
         marks: BTreeSet::new(),
         keeps_first_bound: false,
+        can_begin_synchronous: false,
     });
     f.log(Command::Database {
         stores: BTreeMap::new(),

@@ -141,6 +141,7 @@ impl Server {
                 self.step_at = now + if forked { FORK_RETRY } else { STEP_RETRY };
             }
             HookKind::Activate | HookKind::Deactivate | HookKind::Fence => {
+                self.commits_wait |= hook == HookKind::Activate && self.begins_synchronous();
                 self.role_changed_at = now;
                 self.step_at = now;
             }

@@ -169,6 +169,8 @@ pub enum AgentOutput {
         reason: &'static str,
         /// The deadline. Each renewal postpones that of `activate`.
         by: Moment,
+        /// Whether the primary that `activate` starts must acknowledge no commit without the standby.
+        commits_wait: bool,
     },
     /// Read the state of the group's database. The runtime must always answer, with `ServerRead`.
     ReadState { group: GroupName },

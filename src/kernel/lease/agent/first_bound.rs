@@ -20,6 +20,11 @@ pub(super) struct FirstBound {
 }
 
 impl Server {
+    /// Returns whether the log relies on the server to acknowledge no commit alone from its start on.
+    pub(super) fn begins_synchronous(&self) -> bool {
+        self.first_bound.as_ref().is_some_and(|it| it.guarantor.awaits_first_standby())
+    }
+
     /// Lets the bound begin no earlier than the last reading, if that shows that nothing was written yet. So a
     /// long promotion is not cut short.
     pub(super) fn note_unwritten(&mut self, read_at: Moment) {
@@ -63,8 +68,9 @@ impl AgentGroup {
         let Some(FirstBound { guarantor, is_first_promotion, .. }) = &server.first_bound else {
             return;
         };
-        let keeps_up =
-            guarantor.binding().is_some_and(|it| guarantor.keeps_up(it, entry.length, now));
+        // Commits that wait keep the bound however long the start takes. A further store has only its time.
+        let keeps_up = (guarantor.awaits_first_standby() && guarantor.deadline() == Moment::NEVER)
+            || guarantor.binding().is_some_and(|it| guarantor.keeps_up(it, entry.length, now));
         let withdraws = match self.hold.phase() {
             Phase::Stopping { .. } => return,
             // The withdrawal of that other guarantee precedes any start, and ends this bound in the log too.

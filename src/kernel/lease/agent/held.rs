@@ -185,11 +185,22 @@ impl AgentGroup {
                     server.on_new_entry();
                 }
             }
-            // Every change of epoch follows a fence, which may have dropped this agent's
-            // registration. The agent may not have seen that fence, so it registers again.
-            self.seated &= self.entry.as_ref().is_some_and(|old| old.epoch == entry.epoch);
+            if self.entry.as_ref().is_none_or(|old| old.epoch != entry.epoch) {
+                self.on_new_epoch(plane);
+            }
         }
         self.entry = entry;
+    }
+
+    /// Every change of epoch follows a fence, which drops the registrations of its plane. So the agent registers again,
+    /// unless it has seen that the other plane was fenced. Writes then wait only for the first grant, and if it has missed
+    /// a fence of its own, the refusal tells it.
+    fn on_new_epoch(&mut self, plane: &PlaneName) {
+        let fence = self.entry.as_ref().and_then(|old| old.fence.as_ref());
+        self.seated &= self.server.is_some() && fence.is_some_and(|it| it.plane != *plane);
+        if self.seated {
+            self.renewed_at = None;
+        }
     }
 
     pub(super) fn watch_deadline(
@@ -351,7 +362,10 @@ impl AgentGroup {
         out: &mut VecDeque<AgentOutput>,
     ) {
         (self.hook, self.killed) = (Some((hook, by)), false);
-        out.push_back(AgentOutput::Run { group: group.clone(), hook, epoch, reason, by });
+        let commits_wait = hook == HookKind::Activate
+            && self.server.as_ref().is_some_and(Server::begins_synchronous);
+        let group = group.clone();
+        out.push_back(AgentOutput::Run { group, hook, epoch, reason, by, commits_wait });
     }
 
     pub(super) fn hook_ended(&mut self, hook: HookKind, well: bool, now: Moment) {

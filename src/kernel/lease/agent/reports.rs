@@ -149,6 +149,7 @@ impl AgentGroup {
             key: server.reporter.key.clone(),
             marks: server.marks.clone(),
             keeps_first_bound: server.local.duty == Duty::Sole,
+            can_begin_synchronous: server.local.can_begin_synchronous,
         };
         let mut stores = server.stores.clone();
         for (name, store) in &mut stores {

@@ -150,6 +150,9 @@ pub(crate) struct Guarantor {
     /// for a covered sample until there is one.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     began: Option<Moment>,
+    /// Whether every commit has waited for the standby since `began`.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    began_synchronous: bool,
     /// Whether the primary, or the standby, last had a concern of the kind `loss`.
     #[serde(default)]
     primary_loses: bool,
@@ -166,6 +169,7 @@ impl Guarantor {
             guarantee: Guarantee::None,
             has_ended: false,
             began: None,
+            began_synchronous: false,
             primary_loses: false,
             standby_loses: false,
         }
@@ -180,13 +184,28 @@ impl Guarantor {
     pub(crate) fn beginning(epoch: Epoch, database: &DatabaseEntry, now: Moment) -> Self {
         let mut first = Self::new(epoch);
         first.adopt(&database.others);
+        first.began_synchronous = database.max_loss == MaxLoss::None;
         Self { guarantee: Guarantee::Given(database.max_loss), began: Some(now), ..first }
     }
 
     /// Returns whether a new primary could keep `max_loss` without a standby, for as long as the controllers
     /// need to record its withdrawal. Otherwise each failover would stop it again.
-    pub(crate) fn can_begin_with(max_loss: MaxLoss, terms: &Terms) -> bool {
-        max_loss.span() >= Self::patience(max_loss, terms.lease) + terms.lease / 2 + terms.stop
+    pub(crate) fn can_begin_with(
+        max_loss: MaxLoss,
+        terms: &Terms,
+        primary: &DatabaseReport,
+    ) -> bool {
+        match max_loss {
+            MaxLoss::None => primary.can_begin_synchronous,
+            MaxLoss::AtMost(span) => {
+                span >= Self::patience(max_loss, terms.lease) + terms.lease / 2 + terms.stop
+            }
+        }
+    }
+
+    /// Returns whether commits wait for a standby that has yet to follow.
+    pub(crate) const fn awaits_first_standby(&self) -> bool {
+        self.began_synchronous && self.first.covered.is_none()
     }
 
     /// Records that this lease has allowed no write before `at`.
@@ -276,6 +295,7 @@ impl Guarantor {
 
     /// Records that the primary may acknowledge commits without the standby from now on.
     pub(crate) fn commits_may_not_wait(&mut self) {
+        self.began_synchronous = false;
         let Progress { pending, covered, .. } = &mut self.first;
         pending.iter_mut().chain(covered).for_each(|it| it.synchronous = false);
     }
@@ -356,7 +376,10 @@ impl Guarantor {
         now: Moment,
     ) {
         let max_loss = database.max_loss;
-        let waits = self.first.covered.is_some_and(|covered| covered.synchronous);
+        let waits = match self.first.covered {
+            Some(covered) => covered.synchronous,
+            None => self.began_synchronous && database.awaits_standby,
+        };
         let possible = self.adopt(&database.others)
             && (max_loss != MaxLoss::None || waits)
             && !self.is_partial();
@@ -408,7 +431,7 @@ impl Guarantor {
         if waits && self.binding() == Some(MaxLoss::None) {
             return true;
         }
-        let keeps_up = waits && self.keeps_up(max_loss, lease, now);
+        let keeps_up = waits && self.first.covered.is_some() && self.keeps_up(max_loss, lease, now);
         max_loss == MaxLoss::None && (keeps_up || self.is_close(max_loss, lease, now))
     }
 

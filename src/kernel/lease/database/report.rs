@@ -31,6 +31,9 @@ pub struct DatabaseReport {
     /// Whether this agent obeys `DatabaseEntry::has_first_bound`. The log relies on no other. Since ruleset 15.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub keeps_first_bound: bool,
+    /// Whether its server can also keep `max_loss = "none"` from the promotion on. Since ruleset 15.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub can_begin_synchronous: bool,
 }
 
 /// The standby's progress, as the primary's agent has measured it.

@@ -173,6 +173,7 @@ pub(crate) fn report(
         report.replication.iter_mut().for_each(|it| it.is_partial = false);
     }
     report.keeps_first_bound &= ledger.has(Ruleset::V15);
+    report.can_begin_synchronous &= ledger.has(Ruleset::V15);
     report.state = report.state.bounded();
     report.marks = report.marks.into_iter().take(MARKS).collect_set();
     for text in report.replication.iter_mut().map(|it| &mut it.history).chain([&mut report.key]) {

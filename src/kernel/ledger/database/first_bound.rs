@@ -1,7 +1,8 @@
 //! The bound that a lease carries from its first write until its standby follows. Since ruleset 15.
 //!
-//! The other plane has all that the new primary begins with, and that primary's agent stops it within `max_loss`
-//! unless the log has recorded a withdrawal. So the other plane can take over again without a person.
+//! The other plane has all that the new primary begins with. Unless the log has recorded a withdrawal, that primary's
+//! agent stops it within `max_loss`, or with `"none"` its commits wait. So the other plane can take over again without
+//! a person.
 
 use std::collections::BTreeMap;
 
@@ -23,6 +24,9 @@ pub(super) struct FirstBound {
     holder: Holder,
     /// Whether that process has yet to report on its guarantee. Afterwards, its reports say whether it holds.
     is_implied: bool,
+    /// Whether the other plane's server has stopped in good order, and so will soon follow.
+    #[serde(default)]
+    pub(super) awaits_standby: bool,
     /// What the plane began with, in the first store and in each further one.
     first: DatabaseState,
     others: BTreeMap<ServiceName, DatabaseState>,
@@ -120,7 +124,7 @@ impl Ledger {
             && !self.has_members(group)
             && settings
                 .stores()
-                .all(|(_, it)| Guarantor::can_begin_with(it.max_loss, lease.terms()))
+                .all(|(_, it)| Guarantor::can_begin_with(it.max_loss, lease.terms(), &own.report))
             && [None].into_iter().chain(settings.others.keys().map(Some)).all(other_has_all);
         if !is_possible {
             return None;
@@ -134,6 +138,8 @@ impl Ledger {
             plane: plane.clone(),
             holder: own.holder.clone(),
             is_implied: true,
+            awaits_standby: !status.has_crashed
+                && status.servers.get(other).is_some_and(|it| it.report.fence == Some(fence.index)),
             first: place(&own.report.state),
             others: settings
                 .others

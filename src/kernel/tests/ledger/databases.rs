@@ -58,6 +58,7 @@ fn server(at: &str, role: DatabaseRole, position: u64) -> DatabaseReport {
         key: format!("key-{at}"),
         marks: BTreeSet::new(),
         keeps_first_bound: false,
+        can_begin_synchronous: false,
     }
 }
 

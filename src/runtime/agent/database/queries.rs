@@ -191,7 +191,14 @@ pub(super) fn query_order(
     time: std::time::Duration,
 ) -> HookOrder {
     let reason = if hook == HookKind::Mark { "a drill runs" } else { "its state is read" };
-    HookOrder { group: group.clone(), hook, epoch, reason, by: Clock.now() + time }
+    HookOrder {
+        group: group.clone(),
+        hook,
+        epoch,
+        reason,
+        by: Clock.now() + time,
+        commits_wait: false,
+    }
 }
 
 pub(super) fn parse_state(printed: &str) -> Result<DatabaseState, String> {

@@ -3,7 +3,7 @@
 use std::panic::AssertUnwindSafe;
 use std::sync::atomic::Ordering;
 
-use biplane_database::{Engine, EngineError};
+use biplane_database::{Engine, EngineError, Topology};
 use biplane_io::telemetry::names::AGENT_HOOK_FAILURES;
 use biplane_kernel::lease::HookKind;
 use biplane_model::{DatabaseRole, Duty};
@@ -159,7 +159,7 @@ impl Database {
         let discard = self.cluster().and_then(|database| database.discard);
         if let Some(engine) = &self.engine {
             self.stores.iter().for_each(|it| it.begin(&order));
-            let step = self.engine_step(engine.as_ref(), order.hook, extent, discard.as_deref());
+            let step = self.engine_step(engine.as_ref(), &order, extent, discard.as_deref());
             // The state machine waits for the end of every step, even after a panic.
             let ended = kill.run_until_cancelled(AssertUnwindSafe(step).catch_unwind()).await;
             let ended =
@@ -200,12 +200,14 @@ impl Database {
     async fn engine_step(
         &self,
         engine: &dyn Engine,
-        hook: HookKind,
+        &HookOrder { hook, commits_wait, .. }: &HookOrder,
         extent: Extent,
         discard: Option<&str>,
     ) -> Result<(), EngineError> {
         match hook {
-            HookKind::Activate => engine.activate(&self.topology_for_activation()?).await,
+            HookKind::Activate => {
+                engine.activate(&Topology { commits_wait, ..self.topology_for_activation()? }).await
+            }
             HookKind::Fence if extent == Extent::OwnServer => engine.fence_own().await,
             HookKind::Deactivate
                 if extent == Extent::OwnServer && engine.local_facts().duty != Duty::Sole =>

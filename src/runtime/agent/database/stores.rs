@@ -210,6 +210,7 @@ impl Stores {
             other: other.clone(),
             max_loss,
             promotions,
+            commits_wait: false,
         })
     }
 

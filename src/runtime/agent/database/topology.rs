@@ -32,6 +32,7 @@ impl Database {
             other: other.clone(),
             max_loss: database.max_loss,
             promotions: database.promotions.clone().unwrap_or_default(),
+            commits_wait: false,
         })
     }
 

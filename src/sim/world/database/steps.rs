@@ -33,6 +33,7 @@ impl Holders {
         plane: usize,
         (hook, epoch): (HookKind, Option<Epoch>),
         by: Moment,
+        commits_wait: bool,
     ) -> Micros {
         let (host, Some(it)) = (&self.hosts[plane], &mut self.database) else { return MS };
         if let (Some(application), HookKind::Start | HookKind::Stop | HookKind::Check) =
@@ -57,6 +58,7 @@ impl Holders {
         {
             takes = takes.max(until(server.slow_until));
             it.database.activate(plane, epoch, env.now + takes);
+            it.database.servers[plane].synchronous |= commits_wait;
         }
         takes
     }
@@ -136,7 +138,12 @@ impl Holders {
         let confirmed =
             standby.position.filter(|_| standby.streaming && standby.history == state.history);
         let prepared_for = entry.and_then(|it| it.catch_up);
-        let local = LocalFacts { confirmed, prepared_for, ..LocalFacts::default() };
+        let local = LocalFacts {
+            confirmed,
+            prepared_for,
+            can_begin_synchronous: true,
+            ..LocalFacts::default()
+        };
         let drill = entry.and_then(|entry| entry.drill.clone());
         let epoch =
             it.database.servers[plane].epoch.filter(|_| state.role == DatabaseRole::Primary);

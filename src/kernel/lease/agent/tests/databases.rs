@@ -43,6 +43,7 @@ impl Host {
         let database = DatabaseEntry {
             kept: None,
             has_first_bound: false,
+            awaits_standby: false,
             may_run_alone: false,
             promotions: None,
             catch_up: None,
@@ -155,8 +156,9 @@ impl Host {
             AgentOutput::Run { group, hook, .. } if self.hooks_fail => {
                 AgentInput::HookEnded { group, hook, well: false }
             }
-            AgentOutput::Run { group, hook, .. } => {
+            AgentOutput::Run { group, hook, commits_wait, .. } => {
                 self.run(hook);
+                self.server.synchronous |= commits_wait;
                 AgentInput::HookEnded { group, hook, well: true }
             }
             AgentOutput::ReadState { group } => AgentInput::ServerRead {

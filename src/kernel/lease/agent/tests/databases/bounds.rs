@@ -116,3 +116,45 @@ fn lone_primary_needs_its_lease_again_with_a_new_guarantee_and_obeys_a_fence() {
     host.put(AgentInput::Followed([(shop(), host.entry.clone())].into()));
     assert!(!host.writes());
 }
+
+/// Returns a standby that has just been promoted with `max_loss = "none"`, and has nobody to follow it.
+fn promoted_without_loss(awaits_standby: bool) -> Host {
+    let mut host = Host::new("west", DatabaseRole::Standby, MaxLoss::None);
+    (host.replicates, host.peer_answers) = (false, false);
+    let database = host.entry.database.as_mut().unwrap();
+    (database.has_first_bound, database.awaits_standby) = (true, awaits_standby);
+    host.log_accepts = false;
+    host.activate();
+    host.pass(500);
+    assert!(host.writes() && host.server.synchronous);
+    host
+}
+
+#[test]
+fn first_commits_wait_for_an_old_primary_that_follows() {
+    let mut host = promoted_without_loss(true);
+    (host.replicates, host.peer_answers, host.log_accepts) = (true, true, true);
+    host.pass(5_000);
+    assert_eq!((host.guarantee(), host.server.synchronous), (Some(MaxLoss::None), true));
+    assert!(!host.ran.contains(&HookKind::Asynchronous), "{:?}", host.ran);
+}
+
+#[test]
+fn first_commits_wait_until_the_log_has_the_withdrawal() {
+    for awaits_standby in [true, false] {
+        let mut host = promoted_without_loss(awaits_standby);
+        host.pass(20_000);
+        assert!(host.writes() && host.server.synchronous);
+        host.log_accepts = true;
+        host.pass(600);
+        assert_eq!((host.guarantee(), host.server.synchronous), (None, false));
+    }
+}
+
+#[test]
+fn first_commits_do_not_wait_for_a_lost_site() {
+    let mut host = promoted_without_loss(false);
+    host.log_accepts = true;
+    host.pass(400);
+    assert!(host.writes() && !host.server.synchronous);
+}
