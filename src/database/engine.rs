@@ -67,7 +67,7 @@ pub struct Topology {
     pub max_loss: MaxLoss,
     pub promotions: Promotions,
     /// Whether `activate` must let no commit be acknowledged without the standby. Only for an engine whose
-    /// `local_facts` have offered that.
+    /// `local_facts` have offered that. For `follow`, whether such a promotion is about to come.
     pub commits_wait: bool,
 }
 
@@ -129,8 +129,8 @@ pub(crate) enum Scope {
 
 /// Controls the database server of one plane.
 ///
-/// `state`, `mark`, `review` and `tend` run beside the other steps, which run one at a time. The agent cancels a step
-/// by dropping its future, and may itself be killed at any point, so each step can be repeated
+/// `state`, `mark`, `review`, `tend` and the release of waiting commits run beside the other steps, which run one at a
+/// time. The agent cancels a step by dropping its future, and may itself be killed at any point, so each step can be repeated
 /// after any interruption. No step may make the server writable after it was dropped and `fence`
 /// has succeeded. A second process, the guard, may call `state` and `fence` at any time.
 #[async_trait]

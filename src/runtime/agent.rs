@@ -604,7 +604,9 @@ impl RunningAgent {
         let HookOrder { group, hook, epoch, .. } = order.clone();
         let kill = CancellationToken::new();
         let into = self.input_sender.clone();
-        self.kills.insert(group.clone(), kill.clone());
+        if hook != HookKind::Asynchronous {
+            self.kills.insert(group.clone(), kill.clone());
+        }
         let parts = self.held.groups.get(&group).cloned();
         let stop = match &*locked(&self.machine) {
             machine if machine.spares_processes(&group) => Stop::Spared,

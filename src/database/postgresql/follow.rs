@@ -79,7 +79,7 @@ impl Server {
             ));
         }
         self.stream_from(&primary).await?;
-        self.prepare_commits(topology.max_loss).await
+        self.prepare_commits(topology.commits_wait).await
     }
 
     pub(super) async fn stop_standby(&self) -> Result<()> {

@@ -61,7 +61,7 @@ use biplane_model::{Concern, DatabaseState, Epoch, LocalFacts};
 use tokio::sync::Mutex;
 use tokio::time::Instant;
 
-use self::record::{Flag, Records};
+use self::record::Records;
 use self::state::Observer;
 use self::timeline::Lsn;
 use crate::engine::{Engine, EngineContext, EngineError, Finding, Scope, Topology};
@@ -106,6 +106,8 @@ struct Server {
     observer: Mutex<Observer>,
     /// Held while `synchronous_standby_names` changes.
     changing_synchronous: Mutex<()>,
+    /// Whether every commit would wait for a synchronous standby, when a step last looked.
+    can_wait: AtomicBool,
     /// Held while the agent runs `archive_command`.
     archiving: Mutex<()>,
     /// The end of the WAL before a planned stop whose shutdown has not ended by itself. The standby
@@ -149,6 +151,7 @@ impl Postgresql {
             records: Records::new(context.directory),
             observer: Mutex::default(),
             changing_synchronous: Mutex::default(),
+            can_wait: AtomicBool::new(false),
             archiving: Mutex::default(),
             before_unfinished_stop: Mutex::default(),
             checkpointed_at: Mutex::default(),
@@ -169,7 +172,7 @@ impl Engine for Postgresql {
         let confirmed = self.0.confirmed.load(Ordering::SeqCst);
         LocalFacts {
             confirmed: (confirmed > 0).then_some(confirmed),
-            can_begin_synchronous: self.0.records.is_set(Flag::Synchronous).unwrap_or(false),
+            can_begin_synchronous: self.0.can_wait.load(Ordering::SeqCst),
             ..LocalFacts::default()
         }
     }

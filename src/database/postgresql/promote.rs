@@ -145,6 +145,7 @@ impl Server {
         }
         let session = self.wait_until_ready().await?;
         if *commits_wait {
+            self.check_commit_levels(&session).await?;
             self.wait_from_now_on(&session).await?;
         }
         if let Err(error) = self.close_to_packages(true) {

@@ -2,9 +2,9 @@
 //! waits for the standby itself.
 
 use std::sync::Arc;
+use std::sync::atomic::Ordering;
 use std::time::Duration;
 
-use biplane_model::MaxLoss;
 use tokio::time::{Instant, sleep};
 
 use super::record::Flag;
@@ -57,12 +57,7 @@ impl Server {
             return wait_for_setting(&self.connect_local().await?, "").await;
         }
         let session = self.connect_local().await?;
-        if let Some(level) = weak_commit_levels(&session).await?.first() {
-            return Err(EngineError(format!(
-                "commits would not wait for the standby, because synchronous_commit is {level} for \
-                 the server, a user or a database: set it to on"
-            )));
-        }
+        self.check_commit_levels(&session).await?;
         if session.setting(SETTING).await? != STANDBY_NAME {
             wait_for_named_standby(&session).await?;
         }
@@ -85,13 +80,26 @@ impl Server {
         self.configure(&[(SETTING, STANDBY_NAME)]).map(drop)
     }
 
-    /// Prepares a standby's commits for `max_loss`, so that its promotion need not wait for the checkpoints of `confirm`.
-    pub(super) async fn prepare_commits(&self, max_loss: MaxLoss) -> Result<()> {
+    /// Prepares a standby for a planned move, so that its promotion need not wait for the checkpoints of `confirm`.
+    /// At other times the setting is off: only the checkpointer could end the wait after a failover, and it may hang in
+    /// `archive_cleanup_command`.
+    pub(super) async fn prepare_commits(&self, commits_wait: bool) -> Result<()> {
         let session = self.connect_local().await?;
-        if max_loss == MaxLoss::None && weak_commit_levels(&session).await?.is_empty() {
+        if self.check_commit_levels(&session).await.is_ok() && commits_wait {
             return self.wait_from_now_on(&session).await;
         }
         self.stop_waiting_for_standby()
+    }
+
+    /// Fails if some commits would not wait for the standby.
+    pub(super) async fn check_commit_levels(&self, session: &Session) -> Result<()> {
+        let levels = weak_commit_levels(session).await?;
+        self.can_wait.store(levels.is_empty(), Ordering::SeqCst);
+        let Some(level) = levels.first() else { return Ok(()) };
+        Err(EngineError(format!(
+            "commits would not wait for the standby, because synchronous_commit is {level} for \
+             the server, a user or a database: set it to on"
+        )))
     }
 
     /// Waits until the setting binds every commit, and records that.

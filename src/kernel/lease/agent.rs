@@ -231,7 +231,8 @@ impl Agent {
     fn is_all_stopped(&self) -> bool {
         self.groups.values().all(|held| {
             let stopped = held.hold.phase() == (Phase::Stopped {});
-            held.hook.is_none() && (stopped || !held.hold.is_leaving())
+            let is_releasing = held.server.as_ref().is_some_and(|it| it.is_releasing);
+            held.hook.is_none() && !is_releasing && (stopped || !held.hold.is_leaving())
         })
     }
 

@@ -78,9 +78,9 @@ pub struct Registration {
     /// The last report about an application's processes. Since ruleset 14.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub processes: Option<Box<ProcessReport>>,
-    /// The process with this name that has reported a failed fence in `processes`. Since ruleset 15.
+    /// What a process with this name has last said about the present fence. Since ruleset 15.
     #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub(crate) fence_failed_by: Option<Run>,
+    fence_word: Option<failed_fence::FenceWord>,
 }
 
 impl Registration {
@@ -338,7 +338,7 @@ impl GroupLease {
         let gateway = false;
         let after = before;
         let taken = Registration {
-            fence_failed_by: None,
+            fence_word: None,
             host,
             at: index,
             standing,
@@ -537,8 +537,7 @@ impl GroupLease {
                 || *name != holder.name
                 || !(*run == holder.run || after.contains(run) || all)
         });
-        let had_failed = self.forget_failed_fence(holder, after);
-        if self.seats.len() < before || had_failed { Ok(()) } else { Err(TenureError::Unknown {}) }
+        if self.seats.len() < before { Ok(()) } else { Err(TenureError::Unknown {}) }
     }
 
     fn fence_in_progress(&self, named: u64) -> Result<&Fence, TenureError> {

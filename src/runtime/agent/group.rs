@@ -180,6 +180,15 @@ impl Group {
         };
         let fence = HookOrder { hook: HookKind::Fence, ..order.clone() };
         match order.hook {
+            // It runs beside the other steps, so nobody else ends it.
+            HookKind::Asynchronous => {
+                within(
+                    order.by.since(Clock.now()),
+                    &kill,
+                    database.run(order, extent, kill.clone()),
+                )
+                .await
+            }
             _ if self.processes.is_none() => database.run(order, extent, kill).await,
             // Neither may wait for the other, because only a second is left.
             HookKind::Fence => {

@@ -26,6 +26,8 @@ pub(super) struct Bounded {
     /// time is too early, which makes the check more lenient.
     stepped: BTreeMap<(SwitchoverId, Event), Micros>,
     judged: BTreeSet<SwitchoverId>,
+    /// Whether each automatic switchover was decided against a dead plane. Its later steps replace those votes.
+    from_dead_plane: BTreeMap<SwitchoverId, bool>,
     /// The group and log index of each judged switchover that left a living plane.
     trials: BTreeSet<(GroupName, u64)>,
     /// The log index and the time of each automatic switchover.
@@ -151,7 +153,7 @@ impl Bounded {
         }
         let cooldown = min_true_duration(policy.dwell, book.worst_ppm);
         let of_late = times.iter().filter(|(index, at)| *index >= began && at + cooldown > decided);
-        let free = of_late.count() < 2 && was_dead(cluster, s);
+        let free = of_late.count() < 2 && self.from_dead_plane.get(id) == Some(&true);
         if let Some(changed) = changed
             && decided - changed < cooldown
             && !free
@@ -203,6 +205,9 @@ impl Oracle for Bounded {
                 return Err(format!("{other} and {id} move {} at once", switchover.group));
             }
             let real = is_automatic(view, switchover) && switchover.drill.is_none();
+            if real && let Some((_, cluster)) = book.decided_by(switchover) {
+                self.from_dead_plane.entry(*id).or_insert_with(|| was_dead(cluster, switchover));
+            }
             // A failover counts only once it has moved users.
             let counts = Cause::of(view, switchover).is_some()
                 || switchover.steps.iter().any(|it| it.step == Step::Routed);

@@ -262,6 +262,7 @@ impl Holders {
                 let host = &mut self.hosts[which];
                 host.wake = host.clock.when(moment).unwrap_or(Micros::MAX);
             }
+            AgentOutput::Run { hook: HookKind::Asynchronous, .. } => self.begin_release(env, which),
             AgentOutput::Run { group, hook, epoch, by, commits_wait, .. }
                 if self.runs_engine(which, &group) =>
             {

@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use biplane_model::{ConcernKind, DatabaseRole, MaxLoss, Promotions};
+use biplane_model::{ConcernKind, DatabaseRole, Promotions};
 use rustix::process::Signal;
 use tokio::time::timeout;
 
@@ -139,20 +139,19 @@ async fn first_commit_after_a_promotion_waits_for_the_old_primary() {
     assert!(!west.engine.local_facts().can_begin_synchronous);
     west.follow().await;
     assert!(west.engine.local_facts().can_begin_synchronous);
+    assert_eq!(setting(west, "synchronous_standby_names").await, "");
+    let waiting = |site: &Site| Topology { commits_wait: true, ..site.topology.clone() };
+    west.engine.follow(&waiting(west), None).await.unwrap();
+    assert_eq!(setting(west, "synchronous_standby_names").await, "biplane_standby");
 
     // The second move promotes a standby that is not prepared for it.
     for (old, new) in [(east, west), (west, east)] {
         old.engine.deactivate().await.unwrap();
-        new.engine
-            .activate(&Topology { commits_wait: true, ..new.topology.clone() })
-            .await
-            .unwrap();
+        new.engine.activate(&waiting(new)).await.unwrap();
         assert!(new.state().await.synchronous);
         let mut commit = std::pin::pin!(new.insert(1));
         assert!(timeout(Duration::from_millis(500), &mut commit).await.is_err());
-        let without_preparation =
-            Topology { max_loss: MaxLoss::AtMost(Duration::from_secs(10)), ..old.topology.clone() };
-        old.engine.follow(&without_preparation, None).await.unwrap();
+        old.follow().await;
         timeout(Duration::from_secs(60), commit).await.unwrap();
     }
 }

@@ -33,7 +33,7 @@ const FORK_RETRY: Duration = Duration::from_secs(10);
 const SYNCHRONOUS_TIMEOUT: Duration = Duration::from_secs(10);
 /// Time that the controllers get to fail over from a crashed primary before each attempt to restart
 /// it. An attempt suspends the guarantee.
-const RESTART_DELAY: Duration = Duration::from_secs(10);
+pub(super) const RESTART_DELAY: Duration = Duration::from_secs(10);
 /// Time for which a server on the standby plane may be stopped before its agent reports it as
 /// unhealthy. A switchover stops the old primary, which is no failure.
 const STOPPED_STANDBY_GRACE: Duration = Duration::from_secs(30);
@@ -72,6 +72,10 @@ pub(super) struct Server {
     /// Whether the primary may be waiting for the standby at each commit. It is remembered, so that
     /// the wait can be ended while the state cannot be read.
     commits_wait: bool,
+    /// Whether `asynchronous` runs. It does so beside the other hooks, because an application's start or stop may
+    /// itself wait for a commit.
+    #[serde(default)]
+    pub(super) is_releasing: bool,
     pub(super) quiet: Option<Quiet>,
     pub(super) guarantor: Option<Guarantor>,
     /// The guarantee of a server that has yet to become the primary.
@@ -130,6 +134,7 @@ impl Server {
     pub(super) fn on_hook_end(&mut self, hook: HookKind, succeeded: bool, now: Moment) {
         match hook {
             HookKind::Synchronous | HookKind::Asynchronous => {
+                self.is_releasing &= hook != HookKind::Asynchronous;
                 self.commits_changed_at = now;
                 self.commits_wait = hook == HookKind::Synchronous || !succeeded;
                 self.step_at = if succeeded { now } else { now + STEP_RETRY };
@@ -165,7 +170,8 @@ impl Server {
 
     /// Returns whether `state` was read after the last change of the commit mode.
     fn knows_commit_mode(&self, running: Option<HookKind>) -> bool {
-        !matches!(running, Some(HookKind::Synchronous | HookKind::Asynchronous))
+        running != Some(HookKind::Synchronous)
+            && !self.is_releasing
             && self.read_at >= Some(self.commits_changed_at)
     }
 
@@ -405,6 +411,7 @@ impl AgentGroup {
         // other plane.
         self.kept >= self.hold.fenced()
             && server.guarantor.is_none()
+            && !server.is_releasing
             && matches!(server.local.duty, Duty::Sole | Duty::Leader)
     }
 
@@ -434,7 +441,7 @@ impl AgentGroup {
             server.reading = Some(now);
             out.push_back(AgentOutput::ReadState { group: group.clone() });
         }
-        let step_due = server.step_at <= now;
+        let step_due = server.step_at <= now && !server.is_releasing;
         match self.running_hook() {
             Some(HookKind::Follow) if !stands_by => self.kill_hook(group, out),
             None if step_due && stands_by && self.may_follow(now) && self.must_follow() => {
@@ -451,7 +458,9 @@ impl AgentGroup {
                     out,
                 );
             }
-            None if step_due => self.change_commit_mode(group, now, out),
+            None | Some(HookKind::Start | HookKind::Stop | HookKind::Check) if step_due => {
+                self.change_commit_mode(group, now, out);
+            }
             Some(_) | None => {}
         }
     }
@@ -510,15 +519,17 @@ impl AgentGroup {
         };
         let waits = server.commits_wait;
         let wanted = guarantor.wants_synchronous(database.max_loss, entry.length, waits, now);
-        let (hook, reason) = match (waits, wanted) {
-            (false, true) if role == DatabaseRole::Primary => {
-                (HookKind::Synchronous, "the standby has caught up")
-            }
-            (true, false) => (HookKind::Asynchronous, "no failover relies on the standby"),
-            _ => return,
-        };
-        guarantor.commits_may_not_wait();
-        self.run(group, (hook, Some(epoch)), reason, now + SYNCHRONOUS_TIMEOUT, out);
+        let (epoch, by) = (Some(epoch), now + SYNCHRONOUS_TIMEOUT);
+        if waits && !wanted {
+            guarantor.commits_may_not_wait();
+            server.is_releasing = true;
+            let (hook, reason) = (HookKind::Asynchronous, "no failover relies on the standby");
+            let group = group.clone();
+            out.push_back(AgentOutput::Run { group, hook, epoch, reason, by, commits_wait: false });
+        } else if wanted && !waits && role == DatabaseRole::Primary && self.hook.is_none() {
+            guarantor.commits_may_not_wait();
+            self.run(group, (HookKind::Synchronous, epoch), "the standby has caught up", by, out);
+        }
     }
 
     /// Returns why the database makes this plane unhealthy, if it does.

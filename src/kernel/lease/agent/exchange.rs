@@ -159,7 +159,8 @@ pub enum AgentOutput {
     /// Unregister from these groups, because their services have stopped and the process is
     /// exiting. No later fence then waits for this process.
     Resign(BTreeSet<GroupName>),
-    /// Run a hook. If it is still running at the deadline, a `Kill` follows.
+    /// Run a hook. If it is still running at the deadline, a `Kill` follows. Only `Asynchronous` runs beside another
+    /// one. No `Kill` is for it, so the runtime ends it at its deadline.
     Run {
         group: GroupName,
         hook: HookKind,

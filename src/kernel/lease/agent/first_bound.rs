@@ -4,7 +4,7 @@
 use biplane_model::{DatabaseRole, DatabaseState, Duty, Epoch, Moment};
 use serde::{Deserialize, Serialize};
 
-use super::database::Server;
+use super::database::{RESTART_DELAY, Server};
 use super::held::AgentGroup;
 use crate::lease::database::Guarantor;
 use crate::lease::held_lease::Phase;
@@ -68,9 +68,16 @@ impl AgentGroup {
         let Some(FirstBound { guarantor, is_first_promotion, .. }) = &server.first_bound else {
             return;
         };
+        let is_in_time =
+            guarantor.binding().is_some_and(|it| guarantor.keeps_up(it, entry.length, now));
         // Commits that wait keep the bound however long the start takes. A further store has only its time.
-        let keeps_up = (guarantor.awaits_first_standby() && guarantor.deadline() == Moment::NEVER)
-            || guarantor.binding().is_some_and(|it| guarantor.keeps_up(it, entry.length, now));
+        let keeps_up = if guarantor.awaits_first_standby() {
+            server.local.can_begin_synchronous
+                && (is_in_time || guarantor.deadline() == Moment::NEVER)
+        } else {
+            is_in_time
+        };
+        let had_successor = server.successor_seen_at.is_some_and(|at| now.since(at) < entry.length);
         let withdraws = match self.hold.phase() {
             Phase::Stopping { .. } => return,
             // The withdrawal of that other guarantee precedes any start, and ends this bound in the log too.
@@ -86,6 +93,11 @@ impl AgentGroup {
                 return;
             }
             Phase::Stopped {} | Phase::Starting { .. } if keeps_up => return,
+            // A promotion that hung was stopped in time. As after a crash, a failover comes before the next attempt.
+            Phase::Stopped {} if *is_first_promotion && had_successor => {
+                server.restart_at = Some(now + RESTART_DELAY);
+                false
+            }
             Phase::Stopped {} | Phase::Starting { .. } => true,
             Phase::Acting { .. } => false,
         };

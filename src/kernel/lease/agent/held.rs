@@ -369,7 +369,9 @@ impl AgentGroup {
     }
 
     pub(super) fn hook_ended(&mut self, hook: HookKind, well: bool, now: Moment) {
-        if self.hook.take().is_none_or(|(running, _)| running != hook) {
+        if hook != HookKind::Asynchronous
+            && self.hook.take().is_none_or(|(running, _)| running != hook)
+        {
             return;
         }
         if let Some(server) = &mut self.server {
@@ -451,7 +453,7 @@ impl AgentGroup {
             // A host that was paused has not seen its application fail meanwhile.
             let took = (every + now.since(self.check_at)).min(limit);
             failures = u32::try_from(took.as_millis() / every.as_millis().max(1)).unwrap_or(1);
-            // A change of the commit mode needs a gap between slow checks, and may be what they wait for.
+            // Synchronous commits are turned on in a gap between checks.
             self.check_at = self.check_at.max(now + GAP_BETWEEN_CHECKS);
         }
         self.check_failures = if well { 0 } else { self.check_failures.saturating_add(failures) };

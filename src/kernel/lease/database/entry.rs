@@ -52,10 +52,6 @@ pub struct DatabaseEntry {
     /// no standby follows it yet. Since ruleset 15.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub has_first_bound: bool,
-    /// Whether the old primary has stopped in good order, and so will soon follow. Only then does a new primary with
-    /// `max_loss = "none"` let its first commits wait for it. Since ruleset 15.
-    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
-    pub awaits_standby: bool,
     /// Whether a primary may outlast its lease once the log has recorded that it gives no guarantee. Since ruleset 15.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub may_run_alone: bool,

@@ -190,17 +190,8 @@ impl Guarantor {
 
     /// Returns whether a new primary could keep `max_loss` without a standby, for as long as the controllers
     /// need to record its withdrawal. Otherwise each failover would stop it again.
-    pub(crate) fn can_begin_with(
-        max_loss: MaxLoss,
-        terms: &Terms,
-        primary: &DatabaseReport,
-    ) -> bool {
-        match max_loss {
-            MaxLoss::None => primary.can_begin_synchronous,
-            MaxLoss::AtMost(span) => {
-                span >= Self::patience(max_loss, terms.lease) + terms.lease / 2 + terms.stop
-            }
-        }
+    pub(crate) fn can_begin_with(max_loss: MaxLoss, terms: &Terms) -> bool {
+        max_loss.span() >= Self::patience(max_loss, terms.lease) + terms.lease / 2 + terms.stop
     }
 
     /// Returns whether commits wait for a standby that has yet to follow.
@@ -376,10 +367,7 @@ impl Guarantor {
         now: Moment,
     ) {
         let max_loss = database.max_loss;
-        let waits = match self.first.covered {
-            Some(covered) => covered.synchronous,
-            None => self.began_synchronous && database.awaits_standby,
-        };
+        let waits = self.first.covered.map_or(self.began_synchronous, |it| it.synchronous);
         let possible = self.adopt(&database.others)
             && (max_loss != MaxLoss::None || waits)
             && !self.is_partial();

@@ -4,6 +4,7 @@
 use std::collections::BTreeSet;
 
 use biplane_model::{HolderName, HostName};
+use serde::{Deserialize, Serialize};
 
 use super::{GroupLease, RegistrationState};
 use crate::lease::lease_error::{LeaseResult, TenureError};
@@ -14,6 +15,14 @@ pub(crate) struct FailedFence<'a> {
     pub(crate) agent: &'a HolderName,
     pub(crate) host: &'a HostName,
     pub(crate) error: Option<&'a String>,
+}
+
+/// What a process has said about a fence.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
+#[serde(rename_all = "kebab-case")]
+pub(super) enum FenceWord {
+    Failed(Run),
+    Stopped(Run),
 }
 
 impl GroupLease {
@@ -28,31 +37,45 @@ impl GroupLease {
             return Err(TenureError::NotFenced {});
         }
         for (registered, known) in &mut self.seats {
-            // A process's own word stands until it confirms its stop.
-            let has_own_word = known.fence_failed_by == Some(registered.holder.run);
-            if registered.plane == report.plane
-                && registered.holder.name == agent.name
-                && !has_own_word
-            {
-                known.processes = Some(Box::new(report.clone()));
-                known.fence_failed_by = Some(agent.run);
+            if registered.plane != report.plane || registered.holder.name != agent.name {
+                continue;
+            }
+            match known.fence_word {
+                // A process's own word stands until it confirms its stop.
+                Some(FenceWord::Failed(run)) if run == registered.holder.run => {}
+                // The confirmation has overtaken this report.
+                Some(FenceWord::Stopped(run)) if run == agent.run => {}
+                _ => {
+                    known.processes = Some(Box::new(report.clone()));
+                    known.fence_word = Some(FenceWord::Failed(agent.run));
+                }
             }
         }
         Ok(())
     }
 
-    /// Forgets what `agent`, or its earlier processes `after`, have said of a fence that has now succeeded. Returns
-    /// whether they had said anything.
-    pub(super) fn forget_failed_fence(&mut self, agent: &Holder, after: &BTreeSet<Run>) -> bool {
-        let mut is_changed = false;
+    /// Forgets what `agent`, or its earlier processes `after`, have said of a fence that has now succeeded. On a new
+    /// disk, it knows nothing of the registered process, whose lease the fence therefore still waits for.
+    pub(crate) fn forget_failed_fence(
+        &mut self,
+        agent: &Holder,
+        after: &BTreeSet<Run>,
+        fence: u64,
+    ) -> LeaseResult {
+        let plane = self.fence_in_progress(fence)?.plane.clone();
         for (registered, known) in &mut self.seats {
-            let Some(run) = known.fence_failed_by else { continue };
-            if registered.holder.name == agent.name && (run == agent.run || after.contains(&run)) {
-                (known.processes, known.fence_failed_by) = (None, None);
-                is_changed = true;
+            if registered.plane != plane || registered.holder.name != agent.name {
+                continue;
             }
+            if let Some(FenceWord::Failed(run)) = known.fence_word {
+                if run != agent.run && !after.contains(&run) {
+                    continue;
+                }
+                known.processes = None;
+            }
+            known.fence_word = Some(FenceWord::Stopped(agent.run));
         }
-        is_changed
+        Ok(())
     }
 
     /// Returns the first agent that the present fence waits for, and that has said that it cannot stop.

@@ -130,6 +130,14 @@ pub(crate) fn lease_began(
             || ledger.tenure(group).is_none_or(|lease| {
                 lease.seats().iter().any(|(it, known)| it.plane == *plane && !known.gateway)
             });
+        // Since ruleset 15, such an agent does not register again, which would end what it cannot vouch for.
+        let seats =
+            ledger.tenure(group).filter(|_| ledger.has(Ruleset::V15)).map(GroupLease::seats);
+        let registered = seats.into_iter().flatten().find(|(it, known)| {
+            it.plane == *plane && !known.gateway && known.standing == RegistrationState::Live {}
+        });
+        let registered =
+            registered.filter(|_| !ledger.has_members(group)).map(|(it, _)| it.holder.clone());
         let began = (ledger.has(Ruleset::V14)).then_some(entry.index);
         change(ledger, entry, group, |status| {
             if let Some(index) = began {
@@ -141,6 +149,7 @@ pub(crate) fn lease_began(
             } else {
                 status.kept = None;
             }
+            registered.iter().for_each(|holder| status.drop_kept_unless_given_by(plane, holder));
             let resumes = status.last_primary.as_ref().is_some_and(|(last, _)| last == plane);
             status.replication = status.replication.take().filter(|_| resumes);
             if may_start {
@@ -305,7 +314,7 @@ fn check_report(
             if keeps
                 && is_stopped
                 && it.guarantee.is_none()
-                && status.has_guarantee()
+                && (status.has_guarantee() || status.has_implied_bound())
                 && is_failing_over(ledger, group) =>
         {
             Err(RefusalReason::Held(vec![Hold::FailoverDue]))

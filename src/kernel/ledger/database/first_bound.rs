@@ -14,7 +14,9 @@ use serde::{Deserialize, Serialize};
 use super::kept::is_about_kept;
 use super::loss::{guarantee, has_reached, progress_of, state_of};
 use super::state::{DatabaseStatus, Logged};
-use crate::lease::{DatabaseReport, Fence, Guarantor, Holder, ReplicationReport, StoreReports};
+use crate::lease::{
+    DatabaseReport, Fence, Guarantor, Holder, Proof, ReplicationReport, StoreReports,
+};
 use crate::ledger::{Ledger, Ruleset};
 
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -24,9 +26,6 @@ pub(super) struct FirstBound {
     holder: Holder,
     /// Whether that process has yet to report on its guarantee. Afterwards, its reports say whether it holds.
     is_implied: bool,
-    /// Whether the other plane's server has stopped in good order, and so will soon follow.
-    #[serde(default)]
-    pub(super) awaits_standby: bool,
     /// What the plane began with, in the first store and in each further one.
     first: DatabaseState,
     others: BTreeMap<ServiceName, DatabaseState>,
@@ -117,14 +116,18 @@ impl Ledger {
             (is_copy && own.role == DatabaseRole::Standby)
                 || other.is_some_and(|it| has_reached(own, it))
         };
+        // Commits would wait in vain for a lost site, or for a server that has to recover first.
+        let other_follows_soon = !status.has_crashed && fence.done == Some(Proof::Accounted);
+        let can_keep = |max_loss| match max_loss {
+            MaxLoss::None => own.report.can_begin_synchronous && other_follows_soon,
+            MaxLoss::AtMost(_) => Guarantor::can_begin_with(max_loss, lease.terms()),
+        };
         let is_possible = self.has(Ruleset::V15)
             && fence.restored.is_none()
             && own.report.keeps_first_bound
             && own.report.fence == Some(fence.index)
             && !self.has_members(group)
-            && settings
-                .stores()
-                .all(|(_, it)| Guarantor::can_begin_with(it.max_loss, lease.terms(), &own.report))
+            && settings.stores().all(|(_, it)| can_keep(it.max_loss))
             && [None].into_iter().chain(settings.others.keys().map(Some)).all(other_has_all);
         if !is_possible {
             return None;
@@ -138,8 +141,6 @@ impl Ledger {
             plane: plane.clone(),
             holder: own.holder.clone(),
             is_implied: true,
-            awaits_standby: !status.has_crashed
-                && status.servers.get(other).is_some_and(|it| it.report.fence == Some(fence.index)),
             first: place(&own.report.state),
             others: settings
                 .others

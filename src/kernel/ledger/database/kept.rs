@@ -79,10 +79,15 @@ impl DatabaseStatus {
         }
     }
 
-    /// Suspends the guarantee for a process that has registered under the lease of `epoch`, and may now start
-    /// the server. It cannot vouch for the starts of another process.
-    pub(super) fn keep_for_process(&mut self, plane: &PlaneName, holder: &Holder, epoch: Epoch) {
+    /// A process cannot vouch for the starts of another one.
+    pub(super) fn drop_kept_unless_given_by(&mut self, plane: &PlaneName, holder: &Holder) {
         self.kept.take_if(|it| it.plane == *plane && it.given.holder != *holder);
+    }
+
+    /// Suspends the guarantee for a process that has registered under the lease of `epoch`, and may now start
+    /// the server.
+    pub(super) fn keep_for_process(&mut self, plane: &PlaneName, holder: &Holder, epoch: Epoch) {
+        self.drop_kept_unless_given_by(plane, holder);
         let is_bound = self
             .replication
             .as_ref()

@@ -132,7 +132,6 @@ impl Ledger {
             order: status.order.as_ref().map(|it| it.order.clone()),
             kept: status.kept.as_ref().and_then(KeptGuarantee::bound),
             has_first_bound: status.first_bound.is_some(),
-            awaits_standby: status.first_bound.as_ref().is_some_and(|it| it.awaits_standby),
             may_run_alone: self.allows_lone_primary(group),
             promotions: status.promotions.clone(),
             catch_up: self.catching_up(group),

@@ -12,8 +12,8 @@ use super::application::note_health;
 use super::proof::FenceProof;
 use super::unreturned::{note_replaced, note_silent, unconfirmed_agents};
 use crate::lease::{
-    GroupLease, Holder, LeaseEntry, ProcessReport, Proof, RegisteredHolder, Run, TenureError,
-    Unwell,
+    Fence, GroupLease, Holder, LeaseEntry, ProcessReport, Proof, RegisteredHolder, Run,
+    TenureError, Unwell,
 };
 use crate::ledger::approval::apply::close_certifications;
 use crate::ledger::author::shortened;
@@ -190,6 +190,12 @@ pub(crate) fn returned(
 ) -> Outcome {
     let mut refused = Refusals::new();
     for (group, fence) in fences {
+        if ledger.has(Ruleset::V15) {
+            // `returned` gives the same refusal.
+            let _ = change_lease(&mut ledger.leases, entry, &group, |it| {
+                it.forget_failed_fence(holder, after, fence)
+            });
+        }
         if let Err(why) =
             change_lease(&mut ledger.leases, entry, &group, |t| t.returned(holder, after, fence))
         {
@@ -332,7 +338,7 @@ pub(crate) fn open_plane(
         let back = lease.fence_standing().filter(|fence| fence.plane == *plane);
         epoch = back.map_or(epoch, |fence| fence.epoch);
     }
-    let fenced = lease.fence_standing().cloned();
+    let fenced = lease.fence_standing().map(|it| Fence { done: Some(proof), ..it.clone() });
     let silent = unconfirmed_agents(lease, proof);
     change_lease(&mut ledger.leases, entry, group, |lease| {
         lease.fence_done(fence, proof)?;

@@ -9,8 +9,8 @@ use biplane_database::files::{Application, Files, StoreEntry};
 use biplane_database::{Engine, EngineContext, EngineError, EngineSettings, Finding, Topology};
 use biplane_kernel::lease::{FilesReply, HookKind, LeaseEntry, Rejoin, StoreReport, StoreReports};
 use biplane_model::{
-    Concern, DatabaseRole, DatabaseState, EngineKind, Epoch, LocalFacts, PlaneName, Promotions,
-    ServiceName, whole_ms,
+    Concern, DatabaseRole, DatabaseState, EngineKind, Epoch, LocalFacts, MaxLoss, PlaneName,
+    Promotions, ServiceName, whole_ms,
 };
 use biplane_net::secret_hosts::SecretHosts;
 use futures_util::future::join_all;
@@ -210,7 +210,7 @@ impl Stores {
             other: other.clone(),
             max_loss,
             promotions,
-            commits_wait: false,
+            commits_wait: max_loss == MaxLoss::None && database.catch_up.is_some(),
         })
     }
 
@@ -352,7 +352,8 @@ impl Engine for Stores {
         for (member, topology) in
             Vec::from_iter(self.known().filter(|(it, _)| it.name != self.members[0].name))
         {
-            let activated = member.engine.activate(&topology).await;
+            let activated =
+                member.engine.activate(&Topology { commits_wait: false, ..topology }).await;
             activated.map_err(|error| EngineError(self.named(member, &error.0)))?;
         }
         Ok(())

@@ -2,7 +2,7 @@
 //! only those that `secret_hosts` allows.
 
 use biplane_database::{EngineError, Topology};
-use biplane_model::{Concern, ConcernKind, EngineKind};
+use biplane_model::{Concern, ConcernKind, EngineKind, MaxLoss};
 use biplane_net::secret_hosts::UnlistedHost;
 
 use super::{Database, other_plane};
@@ -32,7 +32,7 @@ impl Database {
             other: other.clone(),
             max_loss: database.max_loss,
             promotions: database.promotions.clone().unwrap_or_default(),
-            commits_wait: false,
+            commits_wait: database.max_loss == MaxLoss::None && database.catch_up.is_some(),
         })
     }
 

@@ -42,6 +42,11 @@ pub(super) enum DatabaseEvent {
         plane: usize,
         life: u32,
     },
+    /// The step that turns synchronous commits off ends.
+    Released {
+        plane: usize,
+        life: u32,
+    },
     /// A request arrives from the process `life` on the other plane.
     PeerAsks {
         plane: usize,
@@ -224,6 +229,7 @@ impl Holders {
     ) {
         match event {
             DatabaseEvent::StateRead { plane, life } => self.state_read(env, gateways, plane, life),
+            DatabaseEvent::Released { plane, life } => self.end_release(env, gateways, plane, life),
             DatabaseEvent::PeerAsks { plane, life, request } => {
                 self.peer_asks(env, plane, life, *request);
             }

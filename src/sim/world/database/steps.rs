@@ -15,6 +15,9 @@ use crate::world::watching::Mark;
 /// Time after which an engine reports a server as unresponsive.
 const STATE_TIMEOUT: Micros = 1_500 * MS;
 
+/// Time after which an agent gives up turning synchronous commits off.
+const RELEASE_TIMEOUT: Micros = 10_000 * MS;
+
 impl Holders {
     /// Returns whether this step belongs to the database's engine, and not to a gateway.
     pub(in crate::world) fn runs_engine(
@@ -107,6 +110,36 @@ impl Holders {
             }
             HookKind::Follow | HookKind::State | HookKind::Mark => false,
         }
+    }
+
+    /// Begins to turn synchronous commits off, beside any other step.
+    pub(in crate::world) fn begin_release(&mut self, env: &mut Env, plane: usize) {
+        let takes =
+            self.begin_step(env, plane, (HookKind::Asynchronous, None), Moment::NEVER, false);
+        let life = self.hosts[plane].life;
+        schedule(env, takes.min(RELEASE_TIMEOUT), DatabaseEvent::Released { plane, life });
+    }
+
+    pub(super) fn end_release(
+        &mut self,
+        env: &mut Env,
+        gateways: &mut Gateways,
+        plane: usize,
+        life: u32,
+    ) {
+        let (host, hook) = (&self.hosts[plane], HookKind::Asynchronous);
+        let Some(it) = self.database.as_ref().filter(|_| host.life == life && host.lives()) else {
+            return;
+        };
+        let group = it.group.clone();
+        let well = host.hang_until <= env.now && self.finish_step(env, plane, hook);
+        self.deliver_to_agent(
+            env,
+            gateways,
+            plane,
+            life,
+            AgentInput::HookEnded { group, hook, well },
+        );
     }
 
     /// Begins to read a server's state.

@@ -34,6 +34,8 @@ struct Host {
     logged: Option<DatabaseReport>,
     ran: Vec<HookKind>,
     hooks_fail: bool,
+    /// A hook that never ends.
+    hangs: Option<HookKind>,
     outputs: Vec<AgentOutput>,
     petted: Option<Moment>,
 }
@@ -43,7 +45,6 @@ impl Host {
         let database = DatabaseEntry {
             kept: None,
             has_first_bound: false,
-            awaits_standby: false,
             may_run_alone: false,
             promotions: None,
             catch_up: None,
@@ -94,6 +95,7 @@ impl Host {
             logged: None,
             ran: Vec::new(),
             hooks_fail: false,
+            hangs: None,
             outputs: Vec::new(),
             petted: None,
         };
@@ -153,6 +155,7 @@ impl Host {
                 self.petted = Some(self.now);
                 return None;
             }
+            AgentOutput::Run { hook, .. } if self.hangs == Some(hook) => return None,
             AgentOutput::Run { group, hook, .. } if self.hooks_fail => {
                 AgentInput::HookEnded { group, hook, well: false }
             }

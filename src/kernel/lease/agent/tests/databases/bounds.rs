@@ -118,12 +118,11 @@ fn lone_primary_needs_its_lease_again_with_a_new_guarantee_and_obeys_a_fence() {
 }
 
 /// Returns a standby that has just been promoted with `max_loss = "none"`, and has nobody to follow it.
-fn promoted_without_loss(awaits_standby: bool) -> Host {
+fn promoted_without_loss() -> Host {
     let mut host = Host::new("west", DatabaseRole::Standby, MaxLoss::None);
     (host.replicates, host.peer_answers) = (false, false);
-    let database = host.entry.database.as_mut().unwrap();
-    (database.has_first_bound, database.awaits_standby) = (true, awaits_standby);
-    host.log_accepts = false;
+    host.entry.database.as_mut().unwrap().has_first_bound = true;
+    (host.log_accepts, host.local.can_begin_synchronous) = (false, true);
     host.activate();
     host.pass(500);
     assert!(host.writes() && host.server.synchronous);
@@ -132,7 +131,7 @@ fn promoted_without_loss(awaits_standby: bool) -> Host {
 
 #[test]
 fn first_commits_wait_for_an_old_primary_that_follows() {
-    let mut host = promoted_without_loss(true);
+    let mut host = promoted_without_loss();
     (host.replicates, host.peer_answers, host.log_accepts) = (true, true, true);
     host.pass(5_000);
     assert_eq!((host.guarantee(), host.server.synchronous), (Some(MaxLoss::None), true));
@@ -141,20 +140,10 @@ fn first_commits_wait_for_an_old_primary_that_follows() {
 
 #[test]
 fn first_commits_wait_until_the_log_has_the_withdrawal() {
-    for awaits_standby in [true, false] {
-        let mut host = promoted_without_loss(awaits_standby);
-        host.pass(20_000);
-        assert!(host.writes() && host.server.synchronous);
-        host.log_accepts = true;
-        host.pass(600);
-        assert_eq!((host.guarantee(), host.server.synchronous), (None, false));
-    }
-}
-
-#[test]
-fn first_commits_do_not_wait_for_a_lost_site() {
-    let mut host = promoted_without_loss(false);
+    let mut host = promoted_without_loss();
+    host.pass(20_000);
+    assert!(host.writes() && host.server.synchronous);
     host.log_accepts = true;
-    host.pass(400);
-    assert!(host.writes() && !host.server.synchronous);
+    host.pass(600);
+    assert_eq!((host.guarantee(), host.server.synchronous), (None, false));
 }

@@ -98,3 +98,18 @@ fn users_wait_from_before_a_pause_until_its_start_has_been_tried() {
         assert!(!host.process_report().holds_users);
     }
 }
+
+#[test]
+fn commits_are_released_while_the_start_waits_for_one() {
+    let mut host = Host::primary(MaxLoss::None);
+    host.hangs = Some(HookKind::Start);
+    host.agent.add_processes(&shop(), ProcessLimits { start: ms(45_000), stop: ms(45_000) });
+    host.order_processes(None, false);
+    assert!(host.server.synchronous);
+    (host.replicates, host.peer_answers) = (false, false);
+    host.pass(3_000);
+    assert_eq!(
+        (host.reported_processes().0, host.server.synchronous),
+        (ProcessState::Starting, false)
+    );
+}
