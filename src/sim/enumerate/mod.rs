@@ -136,8 +136,11 @@ impl Case {
         // A move may have to be given up, and its own fence to end, before the failover.
         let has_move = !(self.operation.optional.is_empty() && self.operation.history.is_empty());
         let for_move = if has_move { MOVE_GIVEN_UP + FAILOVER } else { 0 };
+        let asks = matches!(self.decider, Decider::Person(_));
+        let slowed = strike.map(|it| &FAULTS[it.fault]).filter(|it| asks && it.slows_each_decision);
         FAILOVER
             + for_move
+            + slowed.map_or(0, |it| it.slows_by)
             + self.approval()
             + strike.map_or(0, |it| FAULTS[it.fault].further_time())
     }
@@ -256,8 +259,9 @@ impl Twins<'_> {
             let is_excepted = users.waiting > 0 && users.exception.is_some() && !is_led_into_limit;
             let own = calm.users.get(group).copied().unwrap_or_default();
             let is_worse_than = |twin: Users| {
-                let is_longer = users.unserved
-                    > twin.unserved + own.unserved + WORSE_BY + FAULTS[strike.fault].slows_by;
+                let allowed =
+                    WORSE_BY.max(case.approval() + FAILOVER) + FAULTS[strike.fault].slows_by;
+                let is_longer = users.unserved > twin.unserved + own.unserved + allowed;
                 (is_longer && !is_excepted)
                     || users.interruptions > twin.interruptions + own.interruptions + 2
             };

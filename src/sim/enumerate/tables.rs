@@ -141,6 +141,8 @@ pub(super) struct Fault {
     pub(super) actions: &'static str,
     /// The further time that the controllers may need.
     pub(super) slows_by: Micros,
+    /// Whether they need it for each decision: once to ask a person, and again after the approval.
+    pub(super) slows_each_decision: bool,
     /// The further time that the timers allow before it counts as a failure.
     found_after: Micros,
     pub(super) then: Stage,
@@ -187,7 +189,14 @@ const START: Micros = 15 * SECOND;
 const SITE_LOST: &str = "plane $plane hang; crash $plane; agent $agent host-dies for 3600s";
 
 const fn fault(setups: &'static [Setup], actions: &'static str) -> Fault {
-    Fault { setups, actions, slows_by: 0, found_after: 0, then: Stage { after: 0, actions: "" } }
+    Fault {
+        setups,
+        actions,
+        slows_by: 0,
+        slows_each_decision: false,
+        found_after: 0,
+        then: Stage { after: 0, actions: "" },
+    }
 }
 
 #[rustfmt::skip]
@@ -218,7 +227,7 @@ pub(super) const FAULTS: &[Fault] = &[
     fault(ONE_EACH, "cut $plane from $other"),
     fault(&[Database, Synchronous], "cut $plane from $other; database on $plane loses-peer for 3600s; \
         database on $plane cannot-replicate for 3600s"),
-    Fault { slows_by: 45 * SECOND, ..fault(&[Shared], "plane $plane hang; crash $plane; disk of $other takes 2s; disk of third takes 2s") },
-    Fault { slows_by: 20 * SECOND, ..fault(&[Database], "plane $plane hang; crash $plane; agent $agent host-dies for 3600s; \
+    Fault { slows_by: 45 * SECOND, slows_each_decision: true, ..fault(&[Shared], "plane $plane hang; crash $plane; disk of $other takes 2s; disk of third takes 2s") },
+    Fault { slows_by: 20 * SECOND, slows_each_decision: true, ..fault(&[Database], "plane $plane hang; crash $plane; agent $agent host-dies for 3600s; \
         disk of $other takes 400ms; disk of third takes 400ms") },
 ];

@@ -11,6 +11,7 @@ from dataclasses import dataclass
 from pathlib import Path
 
 import long_run
+import pauses
 import stores
 from application_users import GiteaUsers, WikiUsers
 from deployment import NAME, guide_blocks
@@ -245,6 +246,8 @@ def prove(deployment, name, moves, words):
     users = application.users(deployment)
     if words[:1] == ["long"]:
         return long_run.prove(deployment, users, int(*words[1:] or [7200]))
+    if words == ["pauses"]:
+        return pauses.measure(deployment, users, moves)
     planned_moves(deployment, users, moves)
     restarts(deployment, application)
     shutdown(deployment, users)

@@ -163,6 +163,7 @@ impl Subject<'_> {
             || (self.troubles.any_since(0, Trouble::hinders_decisions)
                 && self.has_alarm(&[AlarmKind::Unstable]));
         self.is_excluded(target)
+            || self.troubles.has(Trouble::DnsPath(target))
             || yields
             || (!self.settings.shared.is_empty() && is_sick(0) && is_sick(1))
             || (may_flap && !self.review.planes.bad(name, 1 - target).all(|(_, is_bad)| is_bad))
