@@ -189,9 +189,11 @@ impl Case {
         outcome: &mut Outcome,
     ) {
         outcome.runs += 1;
-        // The fault of an operation's history needs an approval of its own.
-        let has_two_faults = !self.operation.history.is_empty() && run.approvals.len() > 1;
-        let limit = self.served_within(strike) + if has_two_faults { self.approval() } else { 0 };
+        // A proposed move needs an approval of its own, and so does the fault of an operation's history.
+        let Operation { history, optional, .. } = self.operation;
+        let asks_twice =
+            (!history.is_empty() || optional.contains("propose")) && run.approvals.len() > 1;
+        let limit = self.served_within(strike) + if asks_twice { self.approval() } else { 0 };
         let late = || {
             run.users
                 .iter()

@@ -3,7 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use biplane_kernel::ledger::AskState;
-use biplane_model::{AskId, GroupName};
+use biplane_model::{AskId, DatabaseRole, GroupName};
 
 use super::Case;
 use super::tables::{Decider, Limit, Setup};
@@ -49,6 +49,9 @@ pub(super) struct Run {
     pub(super) approvals: Vec<Micros>,
     pub(super) violations: Vec<Violation>,
     pub(super) ended: Micros,
+    /// Whether a maintenance has left a server to its administrator while no standby followed a primary. Nobody
+    /// knows what was written then.
+    is_maintained_alone: bool,
 }
 
 /// Plays the scenario, whose last timed action is at `struck` at the latest.
@@ -99,6 +102,7 @@ fn approve(
 impl Run {
     /// Returns whether all users are served now.
     fn count_users(&mut self, case: &Case, world: &World) -> bool {
+        self.is_maintained_alone |= is_maintained_alone(world);
         for name in world.cluster().groups.keys() {
             let users = self.users.entry(name.clone()).or_default();
             if planes_with_users(world, name).all(|plane| serves(world, name, plane)) {
@@ -111,10 +115,23 @@ impl Run {
             users.longest = users.longest.max(users.waiting);
             // A follower is served when its leader is.
             let leader = world.cluster().groups[name].follows.as_ref().unwrap_or(name);
-            users.exception = exception(case, world, leader);
+            let maintained = self.is_maintained_alone.then_some(Exception::Policy);
+            users.exception = exception(case, world, leader).or(maintained);
         }
         self.users.values().all(|it| it.waiting == 0)
     }
+}
+
+/// A host that is lost in the maintenance does not count.
+fn is_maintained_alone(world: &World) -> bool {
+    let Some(database) = world.database() else { return false };
+    let follows = |plane: usize| {
+        database.servers[plane].streaming
+            && database.servers[1 - plane].role == DatabaseRole::Primary
+    };
+    !(0..2).any(follows)
+        && !world.troubles().any(|it| matches!(it, Trouble::Agent(..)))
+        && world.ledger().maintenance(&group(GROUP)).is_some()
 }
 
 fn planes_with_users(world: &World, group: &GroupName) -> impl Iterator<Item = usize> {

@@ -214,7 +214,8 @@ pub(super) const FAULTS: &[Fault] = &[
     fault(&[Database], "database on $plane hangs for 3600s").found_after(10),
     Fault { slows_by: START, ..fault(&[Database, Synchronous], "database on $plane starts-slowly for 3600s") },
     Fault { slows_by: START, ..fault(&[Database], "database on $plane crashes for 1s; database on $plane starts-slowly for 3600s") },
-    fault(&[Database], "database on $plane crashes for 3600s; agent $agent host-dies for 5s"),
+    // The host returns after 5 s, and its agent then gives the server as long to start.
+    fault(&[Database], "database on $plane crashes for 3600s; agent $agent host-dies for 5s").found_after(10),
     fault(&[Database, Synchronous], "database on $plane hangs for 3600s").then(7, SITE_LOST),
     fault(&[Database, Synchronous], "database on $plane crashes for 3600s").then(3, SITE_LOST),
     fault(&[Database], "database on $plane loses-peer for 3600s").then(12, SITE_LOST),

@@ -12,7 +12,7 @@ use super::drive::Driver;
 use crate::controller::lease::last_renewal::LastRenewal;
 use crate::controller::round::standby::is_up_by_reports;
 use crate::ledger::{Command, RULESET};
-use crate::switchover::{Event, HoldStage, Kind, Step, Switchover};
+use crate::switchover::{Event, HoldStage, Kind, Origin, Step, Switchover};
 
 /// Time that the health checks get to pass again, once a silent agent is back.
 const CHECKS_RECOVER: Duration = Duration::from_millis(2_500);
@@ -61,6 +61,8 @@ impl Driver<'_> {
             (&self.cx.ledger, switchover);
         let Some(lease) = ledger.tenure(group) else { return false };
         if *kind != Kind::Automatic
+            // Its source has no users, and the move that would have sent them there is over.
+            || switchover.origin == Some(Origin::FailedTarget)
             || ledger.ruleset() < RULESET
             || lease.active().is_none_or(|(plane, _)| plane != from)
         {

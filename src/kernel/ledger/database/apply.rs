@@ -99,7 +99,9 @@ pub(crate) fn agent_registered(
         let implied = ReplicationReport::unmeasured(epoch, settings.max_loss);
         let (keeps, now) = (ledger.has(Ruleset::V14), Stamp { at: ledger.time, wall: ledger.wall });
         change(ledger, entry, group, |status| {
-            status.spell_out_first_bound(&holder.holder, implied, now);
+            if status.is_heir_of_first_bound(&holder.holder) {
+                status.spell_out_first_bound(implied, now);
+            }
             if keeps {
                 status.keep_for_process(&holder.plane, &holder.holder, epoch);
             }
@@ -139,10 +141,14 @@ pub(crate) fn lease_began(
         let registered =
             registered.filter(|_| !ledger.has_members(group)).map(|(it, _)| it.holder.clone());
         let began = (ledger.has(Ruleset::V14)).then_some(entry.index);
+        let before_start = fence
+            .filter(|_| ledger.has(Ruleset::V15))
+            .and_then(|it| ledger.database(group)?.1.before_start(plane, it));
         change(ledger, entry, group, |status| {
             if let Some(index) = began {
                 status.count_promotions(plane, index);
             }
+            status.unstarted = before_start;
             status.claim = None;
             if keeps {
                 status.keep_for_lease(plane);
@@ -217,6 +223,14 @@ pub(crate) fn report(
     let has_members = ledger.has_members(&group);
     let has_reply = reply.is_some() && ledger.has(Ruleset::V15);
     let claims = has_members && report.replication.is_some();
+    // A server that has stopped before its first report as a primary is about to be started again.
+    let restarts = report
+        .replication
+        .as_ref()
+        .filter(|it| it.guarantee.is_none() && report.state.role == DatabaseRole::Stopped);
+    let implied = restarts
+        .zip(ledger.database(&group))
+        .map(|(it, (settings, _))| ReplicationReport::unmeasured(it.epoch, settings.max_loss));
     review_lone_primary(ledger, &group, &report);
     change(ledger, entry, &group, |status| {
         let was_electing = status
@@ -227,6 +241,9 @@ pub(crate) fn report(
         }
         if claims {
             status.claim = Some(Claim { holder: holder.clone(), seq: report.seq });
+        }
+        if let Some(implied) = implied {
+            status.spell_out_first_bound(implied, Stamp { at, wall });
         }
         status.review_first_bound(holder, &report, &stores);
         if keeps {

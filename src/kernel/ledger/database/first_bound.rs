@@ -26,7 +26,7 @@ pub(super) struct FirstBound {
     holder: Holder,
     /// Whether that process has yet to report on its guarantee. Afterwards, its reports say whether it holds.
     is_implied: bool,
-    /// What the plane began with, in the first store and in each further one.
+    /// What the other plane must have, in the first store and in each further one.
     first: DatabaseState,
     others: BTreeMap<ServiceName, DatabaseState>,
 }
@@ -51,18 +51,15 @@ impl DatabaseStatus {
         new.or_else(|| Some(&self.last_primary.as_ref()?.0))
     }
 
-    /// Records an implied bound as its agent's guarantee, if `holder` is a new process. The log then keeps it like any other.
-    pub(super) fn spell_out_first_bound(
-        &mut self,
-        holder: &Holder,
-        report: ReplicationReport,
-        now: Stamp,
-    ) {
-        let Some(bound) =
-            self.first_bound.as_mut().filter(|it| it.is_implied && it.holder != *holder)
-        else {
-            return;
-        };
+    /// Returns whether `holder` is another process than the one that keeps the first bound.
+    pub(super) fn is_heir_of_first_bound(&self, holder: &Holder) -> bool {
+        self.first_bound.as_ref().is_some_and(|it| it.holder != *holder)
+    }
+
+    /// Records an implied bound as its agent's guarantee, before a new process or a restart suspends it. The log then
+    /// keeps it like any other.
+    pub(super) fn spell_out_first_bound(&mut self, report: ReplicationReport, now: Stamp) {
+        let Some(bound) = self.first_bound.as_mut().filter(|it| it.is_implied) else { return };
         bound.is_implied = false;
         let holder = bound.holder.clone();
         self.replication = Some(Logged {
@@ -72,6 +69,24 @@ impl DatabaseStatus {
             wall: now.wall,
             stores: StoreReports::new(),
         });
+    }
+
+    /// Returns the other plane's server, if it has every write that the last primary, on `plane`, has acknowledged.
+    /// That primary may have more, whose commits were still waiting when it was stopped.
+    fn synchronous_standby(
+        &self,
+        plane: &PlaneName,
+        other: &PlaneName,
+        fence: &Fence,
+    ) -> Option<&DatabaseState> {
+        let ((last, history), standby) = self.last_primary.as_ref().zip(self.server(other))?;
+        let given = self.replication.as_ref().and_then(|it| it.report.guarantee);
+        let is_in_force = given == Some(MaxLoss::None) && self.guaranteeing_plane() == Some(plane);
+        let is_kept =
+            fence.plane == *other && self.kept.as_ref().is_some_and(|it| it.is_lossless_for(plane));
+        let is_unpromoted = standby.history == *history
+            && matches!(standby.role, DatabaseRole::Standby | DatabaseRole::Stopped);
+        (last == plane && (is_in_force || is_kept) && is_unpromoted).then_some(standby)
     }
 
     /// Ends the bound once the standby follows, or a server runs without it.
@@ -125,23 +140,25 @@ impl Ledger {
         let is_possible = self.has(Ruleset::V15)
             && fence.restored.is_none()
             && own.report.keeps_first_bound
-            && own.report.fence == Some(fence.index)
             && !self.has_members(group)
-            && settings.stores().all(|(_, it)| can_keep(it.max_loss))
-            && [None].into_iter().chain(settings.others.keys().map(Some)).all(other_has_all);
+            && settings.stores().all(|(_, it)| can_keep(it.max_loss));
         if !is_possible {
             return None;
         }
-        let place = |it: &DatabaseState| DatabaseState {
-            history: it.history.clone(),
-            position: it.position,
-            ..DatabaseState::of_role(it.role)
+        let is_at_rest = own.report.fence == Some(fence.index);
+        let mut stores = [None].into_iter().chain(settings.others.keys().map(Some));
+        let first = if is_at_rest && stores.all(other_has_all) {
+            &own.report.state
+        } else if settings.max_loss == MaxLoss::None && settings.others.is_empty() {
+            status.synchronous_standby(plane, other, fence)?
+        } else {
+            return None;
         };
         Some(FirstBound {
             plane: plane.clone(),
             holder: own.holder.clone(),
             is_implied: true,
-            first: place(&own.report.state),
+            first: place(first),
             others: settings
                 .others
                 .keys()
@@ -181,5 +198,14 @@ impl Ledger {
             return None;
         }
         store.map_or(Some(settings.max_loss), |it| Some(settings.others.get(it)?.max_loss))
+    }
+}
+
+/// Returns only what says which writes a server has.
+pub(super) fn place(server: &DatabaseState) -> DatabaseState {
+    DatabaseState {
+        history: server.history.clone(),
+        position: server.position,
+        ..DatabaseState::of_role(server.role)
     }
 }

@@ -38,6 +38,13 @@ impl KeptGuarantee {
         self.given.report.guarantee.filter(|_| self.proof == Proof::Expected)
     }
 
+    /// Returns whether the server on `plane` has acknowledged no write alone, provided that it has had no lease since.
+    pub(super) fn is_lossless_for(&self, plane: &PlaneName) -> bool {
+        self.plane == *plane
+            && self.given.report.guarantee == Some(MaxLoss::None)
+            && self.proof != Proof::Missed
+    }
+
     fn see(&mut self, server: &DatabaseState) {
         if self.proof == Proof::Unknown
             && server.role == DatabaseRole::Stopped

@@ -318,7 +318,7 @@ fn had_last_lease(lease: &GroupLease, plane: &PlaneName) -> bool {
 }
 
 /// Returns whether the stopped server on `to` wrote the history that `from` is still on. A promotion
-/// begins a new history, so `from` has no write of its own.
+/// begins a new history, so `from` has no write of its own. Nor has one that is unchanged since its lease began.
 pub(super) fn was_never_promoted(
     status: &DatabaseStatus,
     from: &PlaneName,
@@ -331,7 +331,8 @@ pub(super) fn was_never_promoted(
     };
     last == to
         && !history.is_empty()
-        && (source.history == *history && target.history == *history)
+        && (source.history == *history || status.is_unstarted(from))
+        && target.history == *history
         && target.role == DatabaseRole::Stopped
         && matches!(source.role, DatabaseRole::Standby | DatabaseRole::Stopped)
 }

@@ -1,11 +1,13 @@
 //! Remembers which servers may have been promoted. A lost server's history can still be in the archive, and a
 //! restore follows the one with the highest number. Since ruleset 14.
 
-use biplane_model::{PlaneName, Promotions};
+use biplane_model::{DatabaseRole, DatabaseState, PlaneName, Promotions};
 use serde::{Deserialize, Serialize};
 
+use super::first_bound::place;
 use super::loss::was_never_promoted;
 use super::state::DatabaseStatus;
+use crate::lease::Fence;
 
 /// Number of moves in a row without a reported primary that are counted as possible promotions.
 const UNREPORTED_MAX: usize = 32;
@@ -18,7 +20,40 @@ pub(super) struct UnreportedLease {
     began: u64,
 }
 
+/// A server before its first start under a lease.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub(super) struct UnstartedServer {
+    plane: PlaneName,
+    state: DatabaseState,
+}
+
 impl DatabaseStatus {
+    /// Returns the stopped server of a plane that takes the lease over from the last primary. A former primary may be
+    /// on a history of its own, so only its position can show later that it has not run.
+    pub(super) fn before_start(
+        &self,
+        plane: &PlaneName,
+        fence: &Fence,
+    ) -> Option<Box<UnstartedServer>> {
+        let ((last, _), own) = self.last_primary.as_ref().zip(self.servers.get(plane))?;
+        let state = &own.report.state;
+        let is_known = own.report.fence == Some(fence.index)
+            && state.role == DatabaseRole::Stopped
+            && state.position.is_some();
+        let is_next = *last == fence.plane
+            && last != plane
+            && self.unreported.is_empty()
+            && fence.restored.is_none();
+        (is_known && is_next)
+            .then(|| Box::new(UnstartedServer { plane: plane.clone(), state: place(state) }))
+    }
+
+    /// Returns whether the server on `plane` was last reported as it was before its lease.
+    pub(super) fn is_unstarted(&self, plane: &PlaneName) -> bool {
+        let before = self.unstarted.as_ref().filter(|it| it.plane == *plane);
+        before.zip(self.server(plane)).is_some_and(|(before, now)| before.state == place(now))
+    }
+
     /// Works out the promotions before the lease that `plane` gets at the log index `began`.
     pub(super) fn count_promotions(&mut self, plane: &PlaneName, began: u64) {
         let Some((last, history)) = self.last_primary.clone() else { return };

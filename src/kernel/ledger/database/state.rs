@@ -15,7 +15,7 @@ use super::kept::KeptGuarantee;
 use super::members::Claim;
 use super::order::GivenOrder;
 use super::pause::Pause;
-use super::promotions::UnreportedLease;
+use super::promotions::{UnreportedLease, UnstartedServer};
 use crate::lease::{
     Database, DatabaseEntry, DatabaseReport, Holder, Rejoin, ReplicationReport, StoreProgress,
     StoreReports,
@@ -82,6 +82,9 @@ pub struct DatabaseStatus {
     /// The leases since `last_primary` under which a server may have been promoted. Since ruleset 14.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub(super) unreported: Vec<UnreportedLease>,
+    /// The server that has taken the lease over from `last_primary`, as it was before. Since ruleset 15.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub(super) unstarted: Option<Box<UnstartedServer>>,
     /// The agent that may give a guarantee, if a plane can have several. Since ruleset 14.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub(super) claim: Option<Claim>,
