@@ -141,9 +141,7 @@ pub(crate) fn lease_began(
         let registered =
             registered.filter(|_| !ledger.has_members(group)).map(|(it, _)| it.holder.clone());
         let began = (ledger.has(Ruleset::V14)).then_some(entry.index);
-        let before_start = fence
-            .filter(|_| ledger.has(Ruleset::V15))
-            .and_then(|it| ledger.database(group)?.1.before_start(plane, it));
+        let before_start = fence.and_then(|it| ledger.before_start(group, plane, it));
         change(ledger, entry, group, |status| {
             if let Some(index) = began {
                 status.count_promotions(plane, index);

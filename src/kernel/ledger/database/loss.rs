@@ -324,6 +324,9 @@ pub(super) fn was_never_promoted(
     from: &PlaneName,
     to: &PlaneName,
 ) -> bool {
+    if from != to && status.is_unstarted(from, to) {
+        return true;
+    }
     let (Some((last, history)), Some(source), Some(target)) =
         (&status.last_primary, status.server(from), status.server(to))
     else {
@@ -331,7 +334,7 @@ pub(super) fn was_never_promoted(
     };
     last == to
         && !history.is_empty()
-        && (source.history == *history || status.is_unstarted(from))
+        && source.history == *history
         && target.history == *history
         && target.role == DatabaseRole::Stopped
         && matches!(source.role, DatabaseRole::Standby | DatabaseRole::Stopped)

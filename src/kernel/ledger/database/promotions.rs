@@ -1,13 +1,14 @@
 //! Remembers which servers may have been promoted. A lost server's history can still be in the archive, and a
 //! restore follows the one with the highest number. Since ruleset 14.
 
-use biplane_model::{DatabaseRole, DatabaseState, PlaneName, Promotions};
+use biplane_model::{DatabaseRole, DatabaseState, GroupName, PlaneName, Promotions};
 use serde::{Deserialize, Serialize};
 
 use super::first_bound::place;
 use super::loss::was_never_promoted;
 use super::state::DatabaseStatus;
 use crate::lease::Fence;
+use crate::ledger::{Ledger, Ruleset};
 
 /// Number of moves in a row without a reported primary that are counted as possible promotions.
 const UNREPORTED_MAX: usize = 32;
@@ -20,38 +21,61 @@ pub(super) struct UnreportedLease {
     began: u64,
 }
 
-/// A server before its first start under a lease.
+/// A server before its first start under a lease. While it stays so, the other plane can resume as if it had kept the lease.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub(super) struct UnstartedServer {
     plane: PlaneName,
     state: DatabaseState,
+    /// The history of the other plane's server.
+    other_history: String,
 }
 
-impl DatabaseStatus {
-    /// Returns the stopped server of a plane that takes the lease over from the last primary. A former primary may be
-    /// on a history of its own, so only its position can show later that it has not run.
+impl Ledger {
+    /// Returns the stopped server of a plane that takes the lease over. A former primary may be on a history of its own,
+    /// so only its position can show later that it has not run.
     pub(super) fn before_start(
         &self,
+        group: &GroupName,
         plane: &PlaneName,
         fence: &Fence,
     ) -> Option<Box<UnstartedServer>> {
-        let ((last, _), own) = self.last_primary.as_ref().zip(self.servers.get(plane))?;
+        let (_, status) = self.database(group).filter(|_| self.has(Ruleset::V15))?;
+        let (own, other) = status.servers.get(plane).zip(status.server(&fence.plane))?;
         let state = &own.report.state;
         let is_known = own.report.fence == Some(fence.index)
             && state.role == DatabaseRole::Stopped
             && state.position.is_some();
-        let is_next = *last == fence.plane
-            && last != plane
-            && self.unreported.is_empty()
-            && fence.restored.is_none();
-        (is_known && is_next)
-            .then(|| Box::new(UnstartedServer { plane: plane.clone(), state: place(state) }))
+        // An operator may be taking back the loss that an earlier move had accepted.
+        let may_resume = status.last_primary.as_ref().is_some_and(|(last, _)| *last == fence.plane)
+            || self.last_switchover(group).is_some_and(|it| it.kind.by_ballots());
+        if !is_known
+            || !may_resume
+            || fence.plane == *plane
+            || fence.restored.is_some()
+            || other.history.is_empty()
+        {
+            return None;
+        }
+        Some(Box::new(UnstartedServer {
+            plane: plane.clone(),
+            state: place(state),
+            other_history: other.history.clone(),
+        }))
     }
+}
 
-    /// Returns whether the server on `plane` was last reported as it was before its lease.
-    pub(super) fn is_unstarted(&self, plane: &PlaneName) -> bool {
-        let before = self.unstarted.as_ref().filter(|it| it.plane == *plane);
-        before.zip(self.server(plane)).is_some_and(|(before, now)| before.state == place(now))
+impl DatabaseStatus {
+    /// Returns whether both servers were last reported as they were before `plane` got the lease from `other`.
+    pub(super) fn is_unstarted(&self, plane: &PlaneName, other: &PlaneName) -> bool {
+        let (Some(before), Some(own), Some(other)) =
+            (&self.unstarted, self.server(plane), self.server(other))
+        else {
+            return false;
+        };
+        before.plane == *plane
+            && before.state == place(own)
+            && other.role == DatabaseRole::Stopped
+            && other.history == before.other_history
     }
 
     /// Works out the promotions before the lease that `plane` gets at the log index `began`.
