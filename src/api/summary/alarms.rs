@@ -2,19 +2,21 @@
 
 use biplane_kernel::controller::AlarmStatus;
 use biplane_kernel::ledger::AlarmKind;
+use biplane_kernel::switchover::State;
 use biplane_model::ReasonKind;
 
-use super::{AlarmLabel, CurrentProblem, DETAILS_SHOWN, Finding, Kind, Severity, classes};
+use super::{AlarmLabel, CurrentProblem, DETAILS_SHOWN, Facts, Finding, Kind, Severity, classes};
 
 /// Adds each alarm to the finding that explains it. The others become findings, one for each kind.
-pub(super) fn assign(alarms: &[AlarmStatus], findings: &mut Vec<Finding>) {
+pub(super) fn assign(facts: &Facts<'_>, findings: &mut Vec<Finding>) {
     let mut unexplained = Vec::new();
-    for alarm in alarms {
+    for alarm in &facts.alarms {
         match findings.iter_mut().find(|it| explains(it, alarm)) {
             Some(finding) => {
                 finding.problem.alarms.push(alarm.id);
                 finding.problem.severity = finding.problem.severity.min(severity(alarm));
             }
+            None if is_outdated(facts, alarm) => {}
             None => unexplained.push(alarm),
         }
     }
@@ -23,6 +25,16 @@ pub(super) fn assign(alarms: &[AlarmStatus], findings: &mut Vec<Finding>) {
         one.kind == other.kind && is_about_files(one) == is_about_files(other)
     });
     findings.extend(kinds.iter().map(|alike| of_kind(alike)));
+}
+
+/// Returns whether a finished move has ended what an alarm asks for. The alarm stays open a little longer, and its
+/// command would move the group back.
+fn is_outdated(facts: &Facts<'_>, alarm: &AlarmStatus) -> bool {
+    let mut moves = facts.overview.switchovers.iter();
+    let Some(last) = moves.find(|it| Some(&it.group) == alarm.group.as_ref()) else { return false };
+    matches!(alarm.kind, AlarmKind::Held | AlarmKind::Stuck)
+        && last.state == State::Done
+        && last.steps.last().is_some_and(|it| it.wall > alarm.at)
 }
 
 fn explains(Finding { kind, subjects, problem, .. }: &Finding, alarm: &AlarmStatus) -> bool {

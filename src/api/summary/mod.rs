@@ -296,7 +296,7 @@ impl Summary {
             findings.extend(group::findings(facts));
         }
         processes::gather_at_work(facts, &mut findings);
-        alarms::assign(&facts.alarms, &mut findings);
+        alarms::assign(facts, &mut findings);
         // The outage of a database explains that of its callers, and only its own has a cure.
         findings.sort_by_key(|it| {
             (it.problem.severity, it.kind > Kind::Approval && !it.cures, it.kind)

@@ -286,3 +286,14 @@ fn stopped_gateway_is_the_headline() {
     let summary = Summary::of(&Facts::new(&overview, alarms, Scope::Cluster));
     assert_eq!(summary.headline, "Gateway front is stopped");
 }
+
+#[test]
+fn alarm_from_before_a_finished_move_gives_no_advice() {
+    let mut page = overview(&[row("db", "up", "up")]);
+    page.switchovers = vec![switchover("done", "fencing")];
+    let mut held =
+        alarm(AlarmKind::Held, "db", "db is not moved: `biplane switch db` moves it now");
+    assert_eq!(titles(&summary(&page, std::slice::from_ref(&held))), [""; 0]);
+    held.at = biplane_model::WallTime(100_001);
+    assert_eq!(titles(&summary(&page, &[held])), ["Failover blocked: db"]);
+}

@@ -177,7 +177,8 @@ pub(super) fn maintain(args: MaintainArgs, context: &Context) -> Result<Exit, Fa
         let which =
             order.plane.as_ref().map_or_else(|| "both planes".to_owned(), ToString::to_string);
         let text = format!(
-            "the agents leave {name} on {which} alone until {}, and it does not fail over meanwhile",
+            "the agents leave {name} on {which} alone until {}. Meanwhile it moves only if its primary is lost; \
+             to rule that out too, freeze its group",
             order.until
         );
         let end = format!("to end that earlier: biplane database maintain {name} --end\n");

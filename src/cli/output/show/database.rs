@@ -68,9 +68,15 @@ pub(super) fn summary(database: &DatabaseSummary) -> String {
         };
         text += &item(&format!("{label} on {plane}: {concern}"));
     }
-    if let Some(order) = database.order.as_ref().filter(|it| it.kind != OrderKind::Maintenance) {
-        text +=
-            &item(&format!("{} has ordered a {} of the standby", order.by, order.kind.as_str()));
+    if let Some(order) = &database.order {
+        let by = &order.by;
+        if order.kind != OrderKind::Maintenance {
+            text += &item(&format!("{by} has ordered a {} of the standby", order.kind.as_str()));
+        } else if database.guarantee.is_some() {
+            // Otherwise the lack of a guarantee names it.
+            text +=
+                &item(&format!("{by} has begun a maintenance, which lasts until {}", order.until));
+        }
     }
     text + &item(&match database.guarantee {
         Some(_) if stores.len() > 1 => "a failover loses at most the max_loss of each".to_owned(),
