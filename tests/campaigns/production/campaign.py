@@ -144,6 +144,8 @@ def raise_budget(deployment):
 
 def run_part(deployment, options):
     if options.part in application.APPLICATIONS:
+        if options.names == ["pauses"]:
+            raise_budget(deployment)
         return application.prove(deployment, options.part, options.moves, options.names)
     if options.part == "overlap":
         return overlap.prove(deployment, options.names)
