@@ -247,7 +247,7 @@ async fn synchronous_commits_wait_and_no_fence_acknowledges_them() {
     // A new primary's first commit waits for the old one.
     assert!(west.engine.local_facts().can_begin_synchronous);
     east.engine.deactivate().await.unwrap();
-    let topology = crate::engine::Topology { commits_wait: true, ..west.topology.clone() };
+    let topology = Topology { commits_wait: true, ..west.topology.clone() };
     west.engine.activate(&topology).await.unwrap();
     assert!(west.engine.state().await.synchronous);
     let mut client = west.root().await;

@@ -5,7 +5,7 @@ use std::collections::{BTreeSet, VecDeque};
 use std::time::Duration;
 
 use biplane_model::{
-    DatabaseRole, DatabaseState, Duty, EngineKind, Epoch, GroupName, LocalFacts, Moment,
+    DatabaseRole, DatabaseState, Duty, EngineKind, Epoch, GroupName, LocalFacts, MaxLoss, Moment,
 };
 use serde::{Deserialize, Serialize};
 
@@ -14,7 +14,7 @@ use super::first_bound::FirstBound;
 use super::held::AgentGroup;
 use super::reports::Reporter;
 use super::writes::Writes;
-use crate::lease::database::{Guarantor, StoreReports};
+use crate::lease::database::{DatabaseEntry, Guarantor, StoreReports};
 use crate::lease::held_lease::Phase;
 
 /// Time between two readings of the server's state, and between two requests to the other agent.
@@ -27,6 +27,9 @@ const READING_OVERDUE: Duration = Duration::from_millis(500);
 const PEER_FRESH: Duration = Duration::from_millis(1_500);
 /// Delay before `follow`, `synchronous` or `asynchronous` runs again.
 const STEP_RETRY: Duration = Duration::from_secs(1);
+/// Number of times that `follow` is repeated sooner while a new primary's commits wait for it. The first attempts
+/// come before that promotion has ended.
+const QUICK_FOLLOWS: u8 = 5;
 /// Delay before `follow` runs again on a server that waits for permission to discard a fork.
 const FORK_RETRY: Duration = Duration::from_secs(10);
 /// Timeout for turning synchronous commits on or off.
@@ -103,6 +106,9 @@ pub(super) struct Server {
     pub(super) ask_at: Moment,
     /// Whether `follow` has succeeded since the lease table last changed.
     followed: bool,
+    /// What is left of `QUICK_FOLLOWS`.
+    #[serde(default)]
+    quick_follows: u8,
     /// The earliest time for the next `follow`, `synchronous` or `asynchronous`.
     step_at: Moment,
     /// If the primary has ended by itself, the earliest time to start it again.
@@ -126,7 +132,9 @@ impl Server {
     }
 
     /// Called when the group's entry in the lease table has changed.
-    pub(super) const fn on_new_entry(&mut self) {
+    pub(super) fn on_new_entry(&mut self, database: &DatabaseEntry) {
+        let is_awaited = database.has_first_bound && database.max_loss == MaxLoss::None;
+        self.quick_follows = if is_awaited { QUICK_FOLLOWS } else { 0 };
         self.followed = false;
         self.step_at = Moment::ZERO;
     }
@@ -144,6 +152,10 @@ impl Server {
                 self.followed = succeeded;
                 let forked = self.state.role == DatabaseRole::Forked;
                 self.step_at = now + if forked { FORK_RETRY } else { STEP_RETRY };
+                if !succeeded && !forked && self.quick_follows > 0 {
+                    self.quick_follows -= 1;
+                    self.step_at = now + POLL_INTERVAL_FENCED;
+                }
             }
             HookKind::Activate | HookKind::Deactivate | HookKind::Fence => {
                 self.commits_wait |= hook == HookKind::Activate && self.begins_synchronous();

@@ -182,7 +182,7 @@ impl AgentGroup {
                     self.hold.keep_promises_until(server.started + database.promise);
                 }
                 if self.entry.as_ref() != Some(entry) {
-                    server.on_new_entry();
+                    server.on_new_entry(database);
                 }
             }
             if self.entry.as_ref().is_none_or(|old| old.epoch != entry.epoch) {

@@ -30,6 +30,9 @@ use crate::lease::limits::POSITIONS;
 /// standby, the newest covered sample is up to three polls and a round trip old.
 const TIMEOUT_MIN: Duration = Duration::from_millis(1_500);
 
+/// Time for which a new primary's commits wait for the old one. That has to start as a standby, which takes over a second.
+const FIRST_STANDBY_WITHIN: Duration = Duration::from_secs(3);
+
 /// Time for which an advance of the standby shows that the primary works: a few polls.
 const WRITES_SEEN_FOR: Duration = Duration::from_millis(750);
 
@@ -326,7 +329,10 @@ impl Guarantor {
 
     pub(crate) fn keeps_up(&self, max_loss: MaxLoss, lease: Duration, now: Moment) -> bool {
         self.stores(max_loss).all(|(limit, it)| {
-            self.safe_until(it).is_some_and(|at| now.since(at) < Self::patience(limit, lease))
+            let is_first = limit == MaxLoss::None && self.awaits_first_standby();
+            let patience =
+                if is_first { FIRST_STANDBY_WITHIN } else { Self::patience(limit, lease) };
+            self.safe_until(it).is_some_and(|at| now.since(at) < patience)
         })
     }
 

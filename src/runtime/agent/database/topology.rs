@@ -103,7 +103,7 @@ mod tests {
             "epoch": "1.1", "length_ms": 4000, "stop_ms": 1000, "renew_ms": 500,
             "database": {
                 "name": "orders", "engine": "postgresql", "agents": {}, "promise_ms": 0,
-                "max_loss": biplane_model::MaxLoss::None,
+                "max_loss": MaxLoss::None,
                 "endpoints": { "east": "192.0.2.50:5432", "west": other },
             },
         });
