@@ -328,11 +328,14 @@ impl Guarantor {
     }
 
     pub(crate) fn keeps_up(&self, max_loss: MaxLoss, lease: Duration, now: Moment) -> bool {
+        // The first samples that the standby covers are as old as its start was long.
+        let is_new = self.began_synchronous
+            && self.began.is_some_and(|at| now.since(at) < FIRST_STANDBY_WITHIN);
         self.stores(max_loss).all(|(limit, it)| {
-            let is_first = limit == MaxLoss::None && self.awaits_first_standby();
-            let patience =
-                if is_first { FIRST_STANDBY_WITHIN } else { Self::patience(limit, lease) };
-            self.safe_until(it).is_some_and(|at| now.since(at) < patience)
+            (is_new && limit == MaxLoss::None)
+                || self
+                    .safe_until(it)
+                    .is_some_and(|at| now.since(at) < Self::patience(limit, lease))
         })
     }
 
