@@ -294,6 +294,6 @@ fn alarm_from_before_a_finished_move_gives_no_advice() {
     let mut held =
         alarm(AlarmKind::Held, "db", "db is not moved: `biplane switch db` moves it now");
     assert_eq!(titles(&summary(&page, std::slice::from_ref(&held))), [""; 0]);
-    held.at = biplane_model::WallTime(100_001);
+    held.at = WallTime(100_001);
     assert_eq!(titles(&summary(&page, &[held])), ["Failover blocked: db"]);
 }
