@@ -78,7 +78,7 @@ pub struct Registration {
     /// The last report about an application's processes. Since ruleset 14.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub processes: Option<Box<ProcessReport>>,
-    /// What a process with this name has last said about the present fence. Since ruleset 15.
+    /// The last report of a process with this name about the present fence. Since ruleset 15.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     fence_word: Option<failed_fence::FenceWord>,
 }

@@ -180,7 +180,7 @@ impl Group {
         };
         let fence = HookOrder { hook: HookKind::Fence, ..order.clone() };
         match order.hook {
-            // It runs beside the other steps, so nobody else ends it.
+            // It runs beside the other steps, so the state machine does not kill it.
             HookKind::Asynchronous => {
                 within(
                     order.by.since(Clock.now()),

@@ -106,7 +106,7 @@ pub(super) struct Server {
     pub(super) ask_at: Moment,
     /// Whether `follow` has succeeded since the lease table last changed.
     followed: bool,
-    /// What is left of `QUICK_FOLLOWS`.
+    /// The number of `QUICK_FOLLOWS` that are left.
     #[serde(default)]
     quick_follows: u8,
     /// The earliest time for the next `follow`, `synchronous` or `asynchronous`.

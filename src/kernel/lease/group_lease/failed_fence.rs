@@ -17,7 +17,7 @@ pub(crate) struct FailedFence<'a> {
     pub(crate) error: Option<&'a String>,
 }
 
-/// What a process has said about a fence.
+/// A process's report about a fence.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
 pub(super) enum FenceWord {
@@ -41,7 +41,7 @@ impl GroupLease {
                 continue;
             }
             match known.fence_word {
-                // A process's own word stands until it confirms its stop.
+                // A process's own report holds until it confirms its stop.
                 Some(FenceWord::Failed(run)) if run == registered.holder.run => {}
                 // The confirmation has overtaken this report.
                 Some(FenceWord::Stopped(run)) if run == agent.run => {}

@@ -132,7 +132,7 @@ pub(crate) fn lease_began(
             || ledger.tenure(group).is_none_or(|lease| {
                 lease.seats().iter().any(|(it, known)| it.plane == *plane && !known.gateway)
             });
-        // Since ruleset 15, such an agent does not register again, which would end what it cannot vouch for.
+        // Since ruleset 15, a registered agent stays so. The guarantee of an earlier process must therefore end here.
         let seats =
             ledger.tenure(group).filter(|_| ledger.has(Ruleset::V15)).map(GroupLease::seats);
         let registered = seats.into_iter().flatten().find(|(it, known)| {

@@ -26,7 +26,7 @@ pub(super) struct FirstBound {
     holder: Holder,
     /// Whether that process has yet to report on its guarantee. Afterwards, its reports say whether it holds.
     is_implied: bool,
-    /// What the other plane must have, in the first store and in each further one.
+    /// The position that the other plane must have, in the first store and in each further one.
     first: DatabaseState,
     others: BTreeMap<ServiceName, DatabaseState>,
 }

@@ -82,7 +82,7 @@ pub struct DatabaseStatus {
     /// The leases since `last_primary` under which a server may have been promoted. Since ruleset 14.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub(super) unreported: Vec<UnreportedLease>,
-    /// The server that has taken the lease over from `last_primary`, as it was before. Since ruleset 15.
+    /// The server that has taken the lease over from the other plane, as it was before. Since ruleset 15.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub(super) unstarted: Option<Box<UnstartedServer>>,
     /// The agent that may give a guarantee, if a plane can have several. Since ruleset 14.

@@ -117,7 +117,7 @@ fn lone_primary_needs_its_lease_again_with_a_new_guarantee_and_obeys_a_fence() {
     assert!(!host.writes());
 }
 
-/// Returns a standby that has just been promoted with `max_loss = "none"`, and has nobody to follow it.
+/// Returns a standby that has just been promoted with `max_loss = "none"`, and that no server follows.
 fn promoted_without_loss() -> Host {
     let mut host = Host::new("west", DatabaseRole::Standby, MaxLoss::None);
     (host.replicates, host.peer_answers) = (false, false);
