@@ -85,6 +85,8 @@ pub enum Severity {
     Warning,
     /// A switchover or a rejoin would fail or be unsafe.
     Error,
+    /// A switchover would leave data behind on this server.
+    StaysBehind,
 }
 
 /// The result of one preflight check.
@@ -103,21 +105,26 @@ impl Finding {
         let kind = match self.severity {
             Severity::Ok => return None,
             Severity::Warning => ConcernKind::Warning,
-            Severity::Error => ConcernKind::Error,
+            Severity::Error | Severity::StaysBehind => ConcernKind::Error,
         };
-        Some(Concern::new(kind, self.text, self.advice))
+        let stays_behind = self.severity == Severity::StaysBehind;
+        Some(Concern { stays_behind, ..Concern::new(kind, self.text, self.advice) })
     }
 }
 
 impl From<Concern> for Finding {
-    fn from(Concern { kind, text, advice }: Concern) -> Self {
+    fn from(Concern { kind, text, advice, stays_behind }: Concern) -> Self {
         let severity = match kind {
+            _ if stays_behind => Severity::StaysBehind,
             ConcernKind::Loss | ConcernKind::Error => Severity::Error,
             ConcernKind::Backup | ConcernKind::Warning => Severity::Warning,
         };
         Self { severity, text, advice }
     }
 }
+
+/// Time for which a saved fork stays, however many follow. It may have been discarded without a person.
+pub(crate) const FORK_KEPT: std::time::Duration = std::time::Duration::from_hours(7 * 24);
 
 /// The servers about which a check reports.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -207,6 +214,11 @@ pub trait Engine: fmt::Debug + Send + Sync {
     /// Returns the concern of a primary whose archive fails at this moment.
     async fn archive_failure(&self) -> Option<Concern> {
         None
+    }
+
+    /// Returns the data that a move would leave behind on this primary at this moment.
+    async fn left_behind(&self) -> Vec<Finding> {
+        Vec::new()
     }
 
     /// Does what shortens a primary's next `deactivate`, while users are still served. It runs beside the other steps.

@@ -146,7 +146,8 @@ async fn open(
         return None;
     };
     'anew: while let Some(entry) = link::current(route).await {
-        let (first, other) = link::planes(route, &entry, client.address(), None);
+        let (first, other) =
+            link::planes(route, &entry, client.address(), None, link::Access::MayWrite);
         let mut visit = TcpVisit::new(shared, &route.name, &entry, first, client.address());
         for plane in std::iter::once(first).chain(other) {
             let Ok(slot) = route.slot(plane, || Claim { priority, client: None }).await else {

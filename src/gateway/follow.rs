@@ -174,6 +174,8 @@ mod tests {
             hold: None,
             gateways: Vec::new(),
             no_fallback: false,
+            both_planes_write: false,
+            confirmers: BTreeMap::new(),
         };
         RouteTable {
             revision: 1,
@@ -283,6 +285,8 @@ mod tests {
                 hold: None,
                 gateways: Vec::new(),
                 no_fallback: false,
+                both_planes_write: false,
+                confirmers: BTreeMap::new(),
             };
             (ServiceName::new(&format!("r{number}")).expect("a good name"), entry)
         };

@@ -68,6 +68,7 @@ pub(super) struct Lane {
     pub(super) probes: Probes,
     /// Rate limits for the log lines about this plane.
     pub(super) connect_log: LogThrottle,
+    pub(super) confirmation_log: LogThrottle,
     pub(super) response_log: LogThrottle,
     pub(super) cut_log: LogThrottle,
     pub(super) avoidance_log: LogThrottle,
@@ -128,6 +129,7 @@ impl Lane {
             servers: Servers::default(),
             probes: Probes::default(),
             connect_log: LogThrottle::default(),
+            confirmation_log: LogThrottle::default(),
             response_log: LogThrottle::default(),
             cut_log: LogThrottle::default(),
             avoidance_log: LogThrottle::default(),

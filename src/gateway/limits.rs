@@ -257,6 +257,10 @@ pub const SAMPLE_HEDGE: Duration = Duration::from_secs(1);
 pub const SAMPLE_READ_AHEAD: usize = 256 * 1024;
 /// Maximum time for which those bytes are awaited.
 pub const SAMPLE_READ_FOR: Duration = Duration::from_millis(500);
+/// Maximum size of a response to a write that needs only one confirmation, because it is read whole before.
+pub const WRITE_READ_AHEAD: usize = 32 * 1024;
+/// Maximum time for which those bytes are awaited. A second confirmation costs about as much.
+pub const WRITE_READ_FOR: Duration = Duration::from_millis(20);
 /// Interval at which a gateway requests a page that another one's users fail to get. After the first
 /// hundred, it does so a fifth as often.
 pub const PAGE_CHECK_EVERY: Duration = Duration::from_millis(200);

@@ -77,13 +77,32 @@ pub(super) async fn current(route: &CarriedRoute) -> Option<Arc<RouteEntry>> {
     Box::pin(first).await
 }
 
-/// Returns the plane to try first, and the fallback. An exclusive group has none, and `fallback = false` forbids it.
-/// `headers` are those of the request, in `http` mode.
+/// What a user may do on a plane. A connection in `tcp` mode may write.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) enum Access {
+    Reads,
+    MayWrite,
+}
+
+/// Returns the plane that gets a user whom `first` has failed. An exclusive group has none, and `fallback = false`
+/// forbids it.
+fn fallback<'a>(entry: &'a RouteEntry, first: &PlaneName, access: Access) -> Option<&'a PlaneName> {
+    if entry.exclusive || entry.no_fallback {
+        return None;
+    }
+    let other = entry.upstream.keys().find(|plane| *plane != first)?;
+    // Nobody may ever read what the standby stores without a move.
+    let is_meant = access == Access::Reads || entry.both_planes_write || entry.leads_to(other);
+    (is_meant && !entry.excluded.contains(other)).then_some(other)
+}
+
+/// Returns the plane to try first, and the fallback. `headers` are those of the request, in `http` mode.
 pub(super) fn planes<'a>(
     route: &CarriedRoute,
     entry: &'a RouteEntry,
     client: IpAddr,
     headers: Option<&HeaderMap>,
+    access: Access,
 ) -> (&'a PlaneName, Option<&'a PlaneName>) {
     if entry.exclusive {
         return (&entry.plane, None);
@@ -91,10 +110,7 @@ pub(super) fn planes<'a>(
     let sticky = entry.affinity.sticky.as_ref().filter(|_| entry.share > 0);
     let key = sticky.zip(headers).and_then(|(sticky, headers)| sticky::value(sticky, headers));
     let first = entry.plane_of_user(client, key);
-    if entry.no_fallback {
-        return (first, None);
-    }
-    match entry.upstream.keys().find(|plane| **plane != *first) {
+    match fallback(entry, first, access) {
         // While a shift or drill compares the planes, each plane must get its own clients, so
         // neither is skipped.
         Some(other) if !entry.counts() && route.should_skip(first, entry.epoch, Instant::now) => {
@@ -120,7 +136,8 @@ pub(super) async fn open(
     let entry = &to.entry;
     let mut entries = route.entry.subscribe();
     let connect = async {
-        let has_alternative = to.has_siblings() || !(entry.exclusive || entry.no_fallback);
+        let has_alternative =
+            to.has_siblings() || fallback(entry, to.plane(), Access::MayWrite).is_some();
         let mut attempts = if has_alternative { 1 } else { limits::CONNECTS_TO_BUSY_PLANE };
         loop {
             let (began, heard) = (Instant::now(), to.lane.times_heard());

@@ -27,9 +27,38 @@ pub(super) struct Dialing {
     pub(super) http: Option<PlaneProtocol>,
 }
 
-/// Checks one plane of a route, which passes if any of its servers does, and none belongs to the
-/// other plane. Also returns the address that accepted the connection.
+/// Checks one plane of a route, and the way to the agent that confirms its writes. Also returns the address that
+/// accepted the connection.
 pub(super) async fn check(
+    shared: &GatewayState,
+    prober: &PathProber,
+    entry: &RouteEntry,
+    plane: &PlaneName,
+    dialing: &Dialing,
+    check: &PathCheck,
+) -> (PathResult, Option<IpAddr>) {
+    let servers = check_servers(shared, prober, entry, plane, dialing, check);
+    let Some(agent) = entry.confirmers.get(plane).filter(|_| dialing.http.is_some()) else {
+        return servers.await;
+    };
+    let time_limit = shared.settings.load().connect_timeout + RoundTrip::SUPPORTED;
+    let endpoint = agent.endpoint();
+    let ((result, peer), knocked) =
+        tokio::join!(servers, knock(&shared.names, &endpoint, time_limit));
+    let Err(error) = knocked else { return (result, peer) };
+    let fault = unconnected(&error);
+    // A standby's application refuses connections, and an agent that does not run has its own alarm.
+    if !result.passed() && (result != PathResult::Refused || fault == PathResult::Refused) {
+        return (result, peer);
+    }
+    let why = format!(
+        "writes would fail, because the gateway cannot reach the agent at {agent}: {fault}"
+    );
+    (PathResult::Unreachable(why), peer)
+}
+
+/// A plane passes if any of its servers does, and none belongs to the other plane.
+async fn check_servers(
     shared: &GatewayState,
     prober: &PathProber,
     entry: &RouteEntry,

@@ -97,6 +97,7 @@ impl Gateway {
             access_log: open_access_log(&settings)?.into(),
             hints: Hints::new(settings.name.clone(), hints),
             names: Names::of_system(),
+            confirmers: biplane_io::agent::Confirmers::default(),
             gates: Gates::default(),
             clock: Arc::new(clock),
             kernel_gate: OnceLock::new(),

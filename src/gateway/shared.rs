@@ -37,6 +37,7 @@ pub(super) struct GatewayState {
     pub(super) access_log: ArcSwapOption<AccessLog>,
     pub(super) hints: Hints,
     pub(super) names: Names,
+    pub(super) confirmers: biplane_io::agent::Confirmers,
     /// The gates that let an exclusive group's traffic pass only while this gateway holds its
     /// lease.
     pub(super) gates: Gates,

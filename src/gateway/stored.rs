@@ -171,6 +171,8 @@ mod tests {
             hold: None,
             gateways: Vec::new(),
             no_fallback: false,
+            both_planes_write: false,
+            confirmers: BTreeMap::new(),
         };
         let route = |name: &&str| (ServiceName::new(name).expect("a good name"), entry(name));
         RouteTable {

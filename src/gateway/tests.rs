@@ -176,6 +176,8 @@ impl World {
             hold: None,
             gateways: Vec::new(),
             no_fallback: false,
+            both_planes_write: true,
+            confirmers: BTreeMap::new(),
         };
         change(&mut entry);
         let counting = RouteEntry {

@@ -129,11 +129,14 @@ pub struct Concern {
     /// The remedy.
     #[serde(default)]
     pub advice: String,
+    /// Whether a move would leave data behind on this primary, so that no planned one starts. Since ruleset 15.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub stays_behind: bool,
 }
 
 impl Concern {
     pub fn new(kind: ConcernKind, text: impl Into<String>, advice: impl Into<String>) -> Self {
-        Self { kind, text: text.into(), advice: advice.into() }
+        Self { kind, text: text.into(), advice: advice.into(), stays_behind: false }
     }
 }
 
@@ -160,7 +163,7 @@ pub struct DatabaseState {
     /// Whether a standby is connected to its primary.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub streaming: bool,
-    /// Whether Biplane has told a primary to wait for the standby at each commit.
+    /// Whether Biplane has told a primary to wait for the standby at each commit. Of files, gateways' responses wait.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub synchronous: bool,
     /// What a former primary found when it was compared with the current one. It is reported until

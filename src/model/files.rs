@@ -75,6 +75,9 @@ pub struct FileSet {
     /// The first of those files.
     #[serde(default)]
     pub files: Vec<String>,
+    /// The time after which a diverged set goes by itself, because it holds no write that a gateway has confirmed.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub kept_until: Option<crate::WallTime>,
 }
 
 named! {

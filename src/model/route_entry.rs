@@ -6,7 +6,8 @@ use std::net::IpAddr;
 use serde::{Deserialize, Serialize};
 
 use crate::{
-    Affinity, DrillId, Endpoint, Epoch, GroupName, PlaneName, ShareEnd, WallTime, lot, lot_of_key,
+    Address, Affinity, DrillId, Endpoint, Epoch, GroupName, PlaneName, ShareEnd, WallTime, lot,
+    lot_of_key,
 };
 
 /// One route that gateways carry.
@@ -80,6 +81,13 @@ pub struct RouteEntry {
     /// Whether gateways send no request or copy to a plane that has no share of the users.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub no_fallback: bool,
+    /// Whether a request that may write can go to a plane that has no share of the users.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub both_planes_write: bool,
+    /// The agent on each plane, if the group's files may lose nothing. The response to a request that may write
+    /// then waits for the confirmation of its plane's agent.
+    #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
+    pub confirmers: BTreeMap<PlaneName, Address>,
 }
 
 /// An order to make a route's new connections and requests wait. Its times count from the moment at

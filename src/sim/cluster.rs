@@ -403,7 +403,10 @@ fn database(DatabaseShape { max_loss, rejoin, peer, application }: DatabaseShape
     let files = Store {
         engine: EngineKind::Files,
         endpoints: addresses(7471),
-        max_loss: MaxLoss::AtMost(Duration::from_secs(20)),
+        max_loss: match max_loss {
+            MaxLoss::None => MaxLoss::None,
+            MaxLoss::AtMost(_) => MaxLoss::AtMost(Duration::from_secs(20)),
+        },
         rejoin: Rejoin::Auto,
         within: Duration::from_secs(5),
     };
@@ -485,6 +488,7 @@ fn group_settings(shape: &Shape, services: Vec<ServiceName>) -> Group {
         gateways: BTreeMap::new(),
         public_name: None,
         no_fallback: false,
+        both_planes_write: false,
     }
 }
 

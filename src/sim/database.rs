@@ -2,6 +2,7 @@
 //! remember which writes were acknowledged. The servers behave as `biplane_database::Engine`
 //! requires of a real one.
 
+use std::collections::BTreeSet;
 use std::time::Duration;
 
 use biplane_model::{DatabaseRole, DatabaseState, Epoch, Fork, MaxLoss, labelled};
@@ -76,12 +77,22 @@ pub enum Observation {
     },
     /// An application's files were promoted without the writes of this long.
     FilesLost { epoch: Epoch, lost: Micros },
+    /// An application's files were promoted without writes that no user was waiting for, or that none was told of.
+    FilesLeft { plane: usize, epoch: Epoch },
     /// An application's units run on both planes.
     RunsTwice,
     /// An agent or its guard stopped a primary whose hosts and links had no recent fault.
     StoppedUnprovoked { epoch: Epoch },
-    /// A server discarded the fork with this id.
-    Discarded { fork: String },
+    /// A server discarded a fork.
+    Discarded(Discarded),
+}
+
+/// A fork that a server has given up.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct Discarded {
+    pub fork: String,
+    /// Whether a client was told that one of its writes is saved.
+    pub was_acknowledged: bool,
 }
 
 /// A committed transaction.
@@ -159,7 +170,7 @@ impl Server {
     }
 
     /// Returns the number of its writes that `other` lacks.
-    fn ahead_of(&self, other: &Self) -> usize {
+    pub(crate) fn ahead_of(&self, other: &Self) -> usize {
         self.log.iter().rev().take_while(|write| !other.has(**write)).count()
     }
 }
@@ -169,8 +180,8 @@ impl Server {
 pub enum Followed {
     Failed,
     Standby,
-    /// It is a standby, after discarding the fork with this id.
-    Discarded(String),
+    /// It is a standby, after discarding a fork.
+    Discarded(Discarded),
 }
 
 /// Both servers and their clients.
@@ -180,6 +191,8 @@ pub struct Database {
     /// The acknowledged writes that no promotion has lost, each with the time of its
     /// acknowledgement.
     acknowledged: Vec<(Write, Micros)>,
+    /// The acknowledged writes that a promotion has lost.
+    lost: BTreeSet<Write>,
     /// The last number that was given to a write or a history.
     last_number: u64,
     /// The epoch of the last promotion or start.
@@ -194,6 +207,7 @@ impl Default for Database {
         Self {
             servers: [primary, standby],
             acknowledged: Vec::new(),
+            lost: BTreeSet::new(),
             last_number: 0,
             promoted_at: None,
         }
@@ -266,7 +280,8 @@ impl Database {
         server.answered = server.log.len();
         self.promoted_at = server.epoch;
         let lost = self.acknowledged.extract_if(.., |(write, _)| !server.has(*write));
-        let times: Vec<Micros> = lost.map(|(_, at)| at).collect();
+        let (writes, times): (Vec<Write>, Vec<Micros>) = lost.unzip();
+        self.lost.extend(writes);
         Some(times.last()? - times.first()?)
     }
 
@@ -283,6 +298,7 @@ impl Database {
     /// Makes a server a standby of the other one. `reaches` is whether that one answers, and
     /// `discard` is the id of a fork that may be discarded.
     pub fn follow(&mut self, plane: usize, reaches: bool, discard: Option<&str>) -> Followed {
+        let was_acknowledged = self.lost.iter().any(|it| self.servers[plane].has(*it));
         let (server, other) = self.pair(plane);
         let compares = reaches && other.role == DatabaseRole::Primary;
         if server.role == DatabaseRole::Primary || !(compares || server.replica) {
@@ -300,7 +316,7 @@ impl Database {
             }
             if ahead > 0 {
                 server.log.truncate(server.log.len() - ahead);
-                followed = Followed::Discarded(id);
+                followed = Followed::Discarded(Discarded { fork: id, was_acknowledged });
             }
         }
         (server.role, server.replica) = (DatabaseRole::Standby, true);
@@ -343,7 +359,8 @@ mod tests {
         let state = database.servers[0].state(0);
         let fork = state.fork.expect("it was compared");
         assert_eq!((state.role, fork.transactions), (DatabaseRole::Forked, Some(3)));
-        assert_eq!(database.follow(0, true, Some(&fork.id)), Followed::Discarded(fork.id));
+        let discarded = Discarded { fork: fork.id.clone(), was_acknowledged: true };
+        assert_eq!(database.follow(0, true, Some(&fork.id)), Followed::Discarded(discarded));
         database.replicate(0, 100);
         assert!(database.servers[0].streaming);
     }

@@ -225,6 +225,8 @@ mod tests {
             hold: None,
             gateways: Vec::new(),
             no_fallback: false,
+            both_planes_write: false,
+            confirmers: BTreeMap::new(),
         };
         let change = RouteChange { name: ServiceName::new("web").unwrap(), entry, revision };
         let long = if revision > EVENTS as u64 { 64 * 1024 } else { 0 };

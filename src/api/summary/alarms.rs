@@ -3,9 +3,12 @@
 use biplane_kernel::controller::AlarmStatus;
 use biplane_kernel::ledger::AlarmKind;
 use biplane_kernel::switchover::State;
-use biplane_model::ReasonKind;
+use biplane_model::{ReasonKind, WallTime};
 
 use super::{AlarmLabel, CurrentProblem, DETAILS_SHOWN, Facts, Finding, Kind, Severity, classes};
+
+/// Time after a move within which its alarms close. One that is still open then has a cause of its own.
+const OUTDATED_FOR_MS: u64 = 15_000;
 
 /// Adds each alarm to the finding that explains it. The others become findings, one for each kind.
 pub(super) fn assign(facts: &Facts<'_>, findings: &mut Vec<Finding>) {
@@ -32,9 +35,10 @@ pub(super) fn assign(facts: &Facts<'_>, findings: &mut Vec<Finding>) {
 fn is_outdated(facts: &Facts<'_>, alarm: &AlarmStatus) -> bool {
     let mut moves = facts.overview.switchovers.iter();
     let Some(last) = moves.find(|it| Some(&it.group) == alarm.group.as_ref()) else { return false };
+    let is_recent = |at: WallTime| facts.now.is_none_or(|now| now.0 < at.0 + OUTDATED_FOR_MS);
     matches!(alarm.kind, AlarmKind::Held | AlarmKind::Stuck)
         && last.state == State::Done
-        && last.steps.last().is_some_and(|it| it.wall > alarm.at)
+        && last.steps.last().is_some_and(|it| it.wall > alarm.at && is_recent(it.wall))
 }
 
 fn explains(Finding { kind, subjects, problem, .. }: &Finding, alarm: &AlarmStatus) -> bool {

@@ -407,6 +407,8 @@ pub(super) fn table(revision: u64, routes: &[(&str, &str, u64)]) -> RouteTable {
             hold: None,
             gateways: Vec::new(),
             no_fallback: false,
+            both_planes_write: false,
+            confirmers: BTreeMap::new(),
         };
         (ServiceName::new(name).unwrap(), entry)
     };

@@ -167,6 +167,8 @@ fn route_table_is_under_two_and_a_half_times_its_settings() {
             hold: None,
             gateways: Vec::new(),
             no_fallback: false,
+            both_planes_write: false,
+            confirmers: BTreeMap::new(),
         };
         let set = serde_json::to_string(&[(name.clone(), set)]).unwrap().len();
         let reported = serde_json::to_string(&[(name, reported)]).unwrap().len();

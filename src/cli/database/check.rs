@@ -45,12 +45,12 @@ impl Checked {
     /// Puts the worst findings last, so that they stay visible on a terminal.
     fn new((database, mut findings): (ServiceName, Vec<Finding>)) -> Self {
         findings.sort_by_key(|finding| finding.severity);
-        let ok = findings.iter().all(|finding| finding.severity != Severity::Error);
+        let ok = findings.iter().all(|finding| finding.severity < Severity::Error);
         let line = |Finding { severity, text, advice }| {
             let severity = match severity {
                 Severity::Ok => "ok",
                 Severity::Warning => "warning",
-                Severity::Error => "error",
+                Severity::Error | Severity::StaysBehind => "error",
             };
             Line { severity, text, next: advice }
         };

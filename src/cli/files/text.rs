@@ -25,6 +25,10 @@ fn names(set: &FileSet, limit: usize) -> String {
 /// The count of a set that `is_named` is that of its differences from the present.
 fn description(set: &FileSet, is_named: bool) -> String {
     match (set.kind, set.count) {
+        (SetKind::Diverged, Some(count)) if let Some(until) = set.kept_until => {
+            let day = until.to_string();
+            format!("diverged: {count} unconfirmed file(s), kept until {}", &day[..10])
+        }
         (SetKind::Diverged, Some(count)) => {
             format!("diverged: {count} file(s) that only this host had")
         }

@@ -318,6 +318,8 @@ fn next_commands(options: &InitOptions, cluster: &Cluster) -> Vec<String> {
 
 /// The commented keys of the template's group that act on what users get.
 const OPTIONS_OF_USERS: &str = "\
+    # If the application keeps nothing on its disk, gateways may also try the other plane with writes and in tcp mode:\n\
+    # both_planes_write = true\n\
     # Act on what users get while the health checks pass (docs/guides/partial-outages.md):\n\
     # max_errors = 5        # try the other plane if 5 % of the requests fail; needs gateways with mode = \"http\"\n\
     # when_slow = \"ask\"     # try the other plane with some users if this one is slow; or \"auto\"\n\

@@ -7,6 +7,7 @@ use std::net::Ipv6Addr;
 use std::time::Duration;
 
 use biplane_kernel::lease::{Database, Rejoin, Store};
+use biplane_kernel::ledger::{GatewayRoute, Group};
 use biplane_model::{Address, Endpoint, EngineKind, GroupName, MaxLoss, PlaneName, ServiceName};
 
 use super::addresses::Endpoints;
@@ -25,7 +26,7 @@ const TIME_TO_NOTICE: Duration = Duration::from_secs(2);
 const PATRONI_STOP: Duration = Duration::from_secs(3);
 const PATRONI_MAX_LOSS: Duration = Duration::from_secs(30);
 
-/// One large upload delays every later copy of files, so their defaults differ too.
+/// The default for files whose users pass no gateway. One large upload delays every later copy.
 const FILES_MAX_LOSS: Duration = Duration::from_secs(60);
 const FILES_WITHIN: Duration = Duration::from_secs(45);
 const FILES_PORT: u16 = 7471;
@@ -79,13 +80,6 @@ impl DatabaseTable<'_> {
                     "group",
                     format!("has {STORES_MAX} stores already"),
                     "give this one another group",
-                );
-            }
-            if added.max_loss == MaxLoss::None {
-                refuse(
-                    "max_loss",
-                    format!("only the group's first store, `{first}`, can be synchronous"),
-                    "write a time",
                 );
             }
             if other.section.has("agents") && added.agents != own.agents {
@@ -175,6 +169,39 @@ pub(super) fn read<'a>(
     databases
 }
 
+/// Gives a time to the files of each group without a route, because only a gateway can make their users wait.
+pub(super) fn bound_files_without_route(
+    databases: &Databases<'_>,
+    routes: &BTreeMap<ServiceName, GatewayRoute>,
+    groups: &mut BTreeMap<GroupName, Group>,
+) {
+    for (group, first) in databases {
+        let database = groups.get_mut(group).and_then(|it| it.database.as_mut());
+        let Some(database) = database.filter(|_| routes.values().all(|it| it.group != *group))
+        else {
+            continue;
+        };
+        for table in [first].into_iter().chain(&first.others) {
+            if !table.settings.as_ref().is_some_and(|it| Store::of(it).needs_gateways()) {
+                continue;
+            }
+            let section = &table.section;
+            if section.has("max_loss") {
+                let what = format!(
+                    "files lose nothing only behind a gateway, and no route has the group {group}"
+                );
+                let write = "add a [routes.NAME] table for it, or write a time";
+                section.fault(&section.place_of("max_loss"), "max_loss", what, write);
+            }
+            let max_loss = match database.others.get_mut(&table.name) {
+                Some(store) => &mut store.max_loss,
+                None => &mut database.max_loss,
+            };
+            *max_loss = MaxLoss::AtMost(FILES_MAX_LOSS);
+        }
+    }
+}
+
 fn group_named_after(section: &Section<'_>, name: &Placed<ServiceName>) -> Option<GroupName> {
     let report = |error: &dyn ToString| {
         section.fault(&name.place, "", error.to_string(), "choose another name, or write `group`");
@@ -213,14 +240,6 @@ fn read_settings(
         // A rejoin discards no file, so it need not wait for anyone.
         rejoins.reverse();
         within.default = Some(FILES_WITHIN);
-        if max_loss == Some(MaxLoss::None) {
-            section.fault(
-                &section.place_of("max_loss"),
-                "max_loss",
-                "files cannot be copied synchronously".to_owned(),
-                "write a time",
-            );
-        }
     }
     let rejoin = section.choice("rejoin", &rejoins);
     let within = section.time("within", &within);
@@ -323,12 +342,14 @@ fn addresses(
 fn read_max_loss(section: &Section<'_>, engine: Option<EngineKind>) -> Option<MaxLoss> {
     let limit = limits::MAX_LOSS;
     if !section.has("max_loss") {
-        let own = match engine {
-            Some(EngineKind::Patroni) => Some(PATRONI_MAX_LOSS),
-            Some(EngineKind::Files) => Some(FILES_MAX_LOSS),
-            _ => None,
+        return match engine {
+            Some(EngineKind::Postgresql | EngineKind::Mysql | EngineKind::Files) => {
+                Some(MaxLoss::None)
+            }
+            Some(EngineKind::Patroni) => Some(MaxLoss::AtMost(PATRONI_MAX_LOSS)),
+            // Only `agent.toml` says whether there is a hook `synchronous`.
+            Some(EngineKind::Hooks) | None => limit.default.map(MaxLoss::AtMost),
         };
-        return own.or(limit.default).map(MaxLoss::AtMost);
     }
     let write =
         format!("\"none\" for synchronous replication, or a time up to {}", words(limit.max));

@@ -133,6 +133,7 @@ fn read_group(
         gateways,
         public_name,
         no_fallback: !section.boolean("fallback", true),
+        both_planes_write: section.boolean("both_planes_write", false),
     })
 }
 

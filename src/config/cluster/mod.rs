@@ -153,13 +153,15 @@ fn read_cluster(top: &Section<'_>) -> Option<(Cluster, Vec<String>)> {
     let site_drills = drills::read_of_sites(top, known);
     let goals = timing::read_goals(top);
     let comparison = comparison::read(top, known, &groups);
+    let mut groups = groups.into_values();
+    databases::bound_files_without_route(&databases, &routes, &mut groups);
     let cluster = Cluster {
         name: name?,
         planes: planes?,
         members,
         observers,
         services: services.into_values(),
-        groups: groups.into_values(),
+        groups,
         zones,
         routes,
         references,

@@ -1,4 +1,4 @@
-//! Parses the keys of a group that act on what its users get: `max_errors`, `when_slow` and `fallback`.
+//! Parses the keys of a group that act on what its users get: `max_errors`, `when_slow`, `fallback` and `both_planes_write`.
 
 use biplane_kernel::ledger::{Group, Mode, WhenSlow};
 
@@ -31,6 +31,9 @@ pub(super) fn check(group: &Section<'_>, settings: &Group) {
     if policy.max_errors.is_some() && exclusive {
         refuse("max_errors", "needs both planes to answer users, and this group is exclusive");
     }
+    if settings.both_planes_write && exclusive {
+        refuse("both_planes_write", "contradicts an exclusive group, which runs on one plane");
+    }
     if settings.no_fallback && exclusive {
         refuse("fallback", "has no effect: no request reaches the standby of an exclusive group");
     } else if settings.no_fallback {
@@ -38,6 +41,7 @@ pub(super) fn check(group: &Section<'_>, settings: &Group) {
             ("max_errors", policy.max_errors.is_some()),
             ("when_slow", policy.when_slow.is_some()),
             ("split", !split.is_empty()),
+            ("both_planes_write", settings.both_planes_write),
         ];
         for (key, _) in uses_standby.into_iter().filter(|(_, is_set)| *is_set) {
             refuse(key, "sends requests to the other plane, which `fallback = false` forbids");

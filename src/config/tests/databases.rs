@@ -26,7 +26,7 @@ fn database_implies_a_service_and_an_exclusive_group() {
     let (database, terms) = (group.database.as_ref().unwrap(), group.exclusive.unwrap().terms);
     assert_eq!((terms.lease.as_millis(), terms.stop.as_millis()), (4100, 1000));
     assert!(database.peer && !terms.keep && group.on_switch == OnSwitch::Cut);
-    assert_eq!(database.max_loss, MaxLoss::AtMost(Duration::from_secs(10)));
+    assert_eq!(database.max_loss, MaxLoss::None);
     assert_eq!(database.agents["west"].to_string(), "[2001:db8::70]:7470");
     assert_eq!(cluster.routes["orders"].upstream["east"].to_string(), "192.0.2.70:5432");
     let service = &cluster.services[&group.services[0]];
@@ -43,6 +43,19 @@ fn database_joins_a_group_of_the_file() {
 }
 
 #[test]
+fn files_lose_nothing_by_default_only_behind_a_gateway() {
+    let files = format!("[databases.files]\nengine = 'files'\ngroup = 'orders'\n{ENDPOINTS}");
+    let max_loss = |more: &str| {
+        let cluster = cluster(&with_orders(&format!("{files}\n{more}")));
+        cluster.groups["orders"].database.as_ref().unwrap().others["files"].max_loss
+    };
+    assert_eq!(max_loss("[routes.orders]\ngroup = 'orders'"), MaxLoss::None);
+    assert_eq!(max_loss(""), MaxLoss::AtMost(Duration::from_secs(60)));
+    let shown = check(&with_orders(&format!("{files}\nmax_loss = 'none'"))).unwrap_err();
+    assert!(shown.contains("only behind a gateway"), "{shown}");
+}
+
+#[test]
 fn patroni_has_longer_defaults() {
     let cluster = cluster(&with_orders("").replace("'postgresql'", "'patroni'"));
     let group = &cluster.groups["orders"];
@@ -55,7 +68,10 @@ fn mistakes_in_a_database_get_one_error_with_advice() {
     let engine = |name: &str| with_orders("").replace("postgresql'", name);
     for (text, expected) in [
         (with_orders("max_loss = '2s'"), "write \"3s\" or more"),
-        (with_orders("[groups.orders]\nlease.stop = '9s'"), "write \"11s\" or more"),
+        (
+            with_orders("max_loss = '10s'\n[groups.orders]\nlease.stop = '9s'"),
+            "write \"11s\" or more",
+        ),
         (with_orders("max_loss = '0s'"), "write \"none\""),
         (with_orders("login = { user = 'a', password = 'sesame' }"), "in agent.toml"),
         (engine("postgres'"), "write \"postgresql\""),
@@ -111,7 +127,7 @@ fn differences_are_shown_in_the_words_of_the_file() {
     let new = with_orders(
         "max_loss = 'none'\nagents = { east = 'a.example', west = 'b.example' }\n[groups.orders]\nlease.on_loss = 'stop'",
     );
-    let (found, _) = changes(&cluster(&with_orders("")), &cluster(&new));
+    let (found, _) = changes(&cluster(&with_orders("max_loss = '10s'")), &cluster(&new));
     let shown = |at: usize| format!("{} {}", found[at].path, found[at].is.as_ref().unwrap());
     assert_eq!(
         (0..found.len()).map(shown).collect::<Vec<_>>(),

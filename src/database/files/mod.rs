@@ -6,7 +6,8 @@
 //! | modules | job |
 //! |---|---|
 //! | `state`, `roles` | what the agent reads, and the changes between source and standby |
-//! | `send`, `pace`, `outgoing`, `receive`, `wire` | a copy, and its connection |
+//! | `confirm` | the gateways' responses that wait for a copy |
+//! | `send`, `link`, `pace`, `outgoing`, `receive`, `wire` | a copy, and its connection |
 //! | `stream`, `owners`, `deep`, `staging`, `local` | what a copy needs beside the stream of `btrfs send` |
 //! | `volume`, `backing`, `place`, `pool` | where the files are: the layout, its disk, its mounts and its snapshots |
 //! | `requests`, `moving`, `sets` | the commands of `biplane files` |
@@ -15,7 +16,9 @@
 //! | `mirror`, `tree`, `mounts`, `sys` | the file system's side |
 
 mod backing;
+mod confirm;
 mod deep;
+mod link;
 mod local;
 mod mirror;
 mod mounts;
@@ -50,8 +53,11 @@ use std::time::{Duration, SystemTime, UNIX_EPOCH};
 use std::{fmt, io};
 
 use async_trait::async_trait;
-use biplane_model::{Address, DatabaseState, Epoch, FilesRequest, MaxLoss, WallTime, whole_ms};
+use biplane_model::{
+    Address, DatabaseState, Epoch, FilesRequest, LocalFacts, MaxLoss, WallTime, whole_ms,
+};
 use tokio::sync::watch;
+use tokio::time::Instant;
 
 use crate::engine::{Engine, EngineError, Finding, Severity, Topology};
 pub use requests::ask;
@@ -77,6 +83,8 @@ pub struct StoreEntry {
     pub is_awaited: bool,
     /// Whether a former source sets its own files aside without asking.
     pub rejoins: bool,
+    /// Whether the controllers know that no gateway has confirmed those files.
+    pub is_unconfirmed: bool,
     /// An operator's request that this host has not answered, with its log index.
     pub order: Option<(u64, FilesRequest)>,
 }
@@ -253,8 +261,12 @@ impl Engine for Files {
         self.fence().await
     }
 
-    async fn activate(&self, _: &Topology) -> Result<(), EngineError> {
-        self.change(|it| (it.is_following, it.is_forked) = (false, false));
+    async fn activate(&self, topology: &Topology) -> Result<(), EngineError> {
+        self.change(|status| {
+            (status.is_following, status.is_forked) = (false, false);
+            status.confirmations.activated_at = Some(Instant::now());
+            status.confirmations.waits = Some(topology.commits_wait);
+        });
         self.incoming.abandon().await;
         self.blocking(Self::take_over).await?;
         self.change(|it| it.writes = Writes::Open);
@@ -279,11 +291,12 @@ impl Engine for Files {
     }
 
     async fn set_synchronous(&self, on: bool) -> Result<(), EngineError> {
-        if on {
-            Err(EngineError("files cannot be copied synchronously".to_owned()))
-        } else {
-            Ok(())
-        }
+        self.change(|it| it.confirmations.waits = Some(on));
+        Ok(())
+    }
+
+    fn local_facts(&self) -> LocalFacts {
+        LocalFacts { can_begin_synchronous: true, ..LocalFacts::default() }
     }
 
     async fn mark(&self, drill: &str, epoch: Epoch) -> Result<BTreeSet<Epoch>, EngineError> {

@@ -10,7 +10,7 @@ use tokio::process::Child;
 
 use super::stream::Changes;
 use super::volume::Volume;
-use super::wire::{self, Ending, Merged, PIECE_BYTES, Reply, Request, Stream, Transfer};
+use super::wire::{self, Merged, PIECE_BYTES, Reply, Request, Stream, Transfer};
 
 /// The sent bytes that are kept for the next connection. That is more than the buffers of both hosts' sockets hold.
 const KEPT_BYTES: u64 = 48 << 20;
@@ -87,21 +87,20 @@ impl Outgoing {
         (self.kept_from..=self.read).contains(&arrived)
     }
 
-    /// Sends the rest of the stream, and then what `ending` makes of its changes. `progress` gets the bytes so far.
-    pub(super) async fn send(
+    /// Sends a set to the source, and returns what that has made of it.
+    pub(super) async fn send_set(
         &mut self,
         stream: &mut Stream,
-        arrived: u64,
         progress: impl Fn(u64),
-        ending: impl AsyncFnOnce(&Changes) -> io::Result<Ending>,
     ) -> Result<Merged, Failure> {
         let (mut reader, mut writer) = tokio::io::split(stream);
         let reply = wire::receive::<Reply<Merged>>(&mut reader);
         tokio::pin!(reply);
         let whole = async {
-            self.send_stream(&mut writer, arrived, progress).await?;
-            let end = Request::End(Box::new(ending(&self.changes).await?));
-            wire::send(&mut writer, &end).await.map_err(Failure::Connection)
+            self.send_stream(&mut writer, 0, progress).await?;
+            wire::send(&mut writer, &Request::End(Box::default()))
+                .await
+                .map_err(Failure::Connection)
         };
         let reply = tokio::select! {
             biased;
@@ -114,7 +113,8 @@ impl Outgoing {
         reply.map_err(Failure::Connection)?.map_err(Failure::Ended)
     }
 
-    async fn send_stream(
+    /// Sends the rest of the stream, without its `End`. `progress` gets the bytes so far.
+    pub(super) async fn send_stream(
         &mut self,
         writer: &mut (impl AsyncWrite + Unpin + Send),
         arrived: u64,

@@ -1,4 +1,4 @@
-//! Chooses the time between the starts of two copies, while no move waits for one.
+//! Chooses the time between the starts of two copies, while no move or response waits for one.
 //!
 //! A database's scattered writes cut its files into many extents. After each snapshot, Btrfs counts the references to all
 //! of those again, on both hosts. That work depends on the number of copies, and hardly on their size, so copies without a
@@ -16,13 +16,19 @@ const SCATTERED: u64 = 100;
 const TIME_PARTS: u32 = 4;
 /// It starts no later than `max_loss` divided by this, so that a rest adds little to the lag that ends the guarantee.
 const LOSS_PARTS: u32 = 10;
+/// With `max_loss = "none"`, a lag of 3 s ends the guarantee.
+const SYNCHRONOUS_EVERY: Duration = Duration::from_secs(1);
 
 /// Returns the time from the start of a copy until the next may start.
 pub(super) fn period(took: Duration, scattered: u64, max_loss: MaxLoss) -> Duration {
     if scattered < SCATTERED {
         return COPY_EVERY;
     }
-    (took * TIME_PARTS).min(max_loss.span() / LOSS_PARTS).max(COPY_EVERY)
+    let longest = match max_loss {
+        MaxLoss::None => SYNCHRONOUS_EVERY,
+        MaxLoss::AtMost(span) => span / LOSS_PARTS,
+    };
+    (took * TIME_PARTS).min(longest).max(COPY_EVERY)
 }
 
 #[cfg(test)]

@@ -93,6 +93,15 @@ pub(super) struct Diverged {
     pub(super) base: Option<CopyId>,
     /// The number of files that differ from it, once they are counted.
     pub(super) files: Option<u64>,
+    /// If no gateway has confirmed any of those writes, the time in milliseconds since 1970 after which it goes.
+    #[serde(default)]
+    pub(super) kept_until: Option<u64>,
+}
+
+impl Diverged {
+    pub(super) const fn needs_operator(&self) -> bool {
+        self.kept_until.is_none()
+    }
 }
 
 /// The last copy before one that deleted or changed many files.
@@ -117,6 +126,9 @@ pub(super) struct Record {
     pub(super) bursts: Vec<BeforeBurst>,
     /// The history that this host was the source of, until it is one again.
     pub(super) left: Option<Left>,
+    /// Whether a gateway has ever asked this host to confirm a write. If not, users may come by another way.
+    #[serde(default)]
+    pub(super) has_gateway: bool,
 }
 
 /// The end of a host's time as the source.

@@ -203,8 +203,13 @@ impl Files {
                     wire::send(&mut stream, &newest).await?;
                 }
                 Request::Begin { transfer, offset } => {
+                    let (copy, is_copy) = (transfer.copy, transfer.purpose == Purpose::Copy);
                     let reply = self.receive(&mut stream, transfer, offset).await?;
-                    wire::send(&mut stream, &reply).await?;
+                    if is_copy {
+                        wire::send(&mut stream, &reply.as_ref().map(|_| copy)).await?;
+                    } else {
+                        wire::send(&mut stream, &reply).await?;
+                    }
                     if reply.is_err() {
                         // To close with unread pieces would reset the connection before the reply is read.
                         return timeout(

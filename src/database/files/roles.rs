@@ -20,6 +20,9 @@ use crate::engine::EngineError;
 /// The record that version 0.4.0 kept in `data_dir`. A store that has it was in use before it had a volume.
 pub(super) const RSYNC_RECORD: &str = "files.json";
 
+/// Time for which a former source keeps the files that no gateway has confirmed.
+const UNCONFIRMED_KEPT_MS: u64 = 7 * super::past::DAY;
+
 pub(super) fn new_history() -> u64 {
     RandomState::new().hash_one(now())
 }
@@ -52,6 +55,7 @@ impl Files {
         self.change(|status| {
             let next = status.volume().map_or(0, |it| it.pool.next_number());
             status.sending = Sending::from(next);
+            status.confirmations.begin_again();
             if status.writes != Writes::Open {
                 status.writes = Writes::Closed(next);
             }
@@ -242,9 +246,13 @@ impl Files {
             None => pool.newest().filter(|it| Some(*it) != base),
         };
         let left = own.map(|it| it.history).or(was_source);
+        let is_unconfirmed = self.status().entry.as_ref().is_some_and(|it| it.is_unconfirmed)
+            && was_source.is_some()
+            && pool.read(|it| it.has_gateway);
+        let kept_until = is_unconfirmed.then(|| now().0 + UNCONFIRMED_KEPT_MS);
         pool.change(|it| {
             (it.history, it.is_source, it.last_dropped) = (Some(first.copy.history), false, 0);
-            it.diverged.extend(own.map(|copy| Diverged { copy, base, files: None }));
+            it.diverged.extend(own.map(|copy| Diverged { copy, base, files: None, kept_until }));
             it.left = left.map(|history| Left { history, files: own.is_none().then_some(0) });
             // This host's excluded directories must still be found in its `live`.
             let local = std::mem::take(&mut it.notes.local);

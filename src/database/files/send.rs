@@ -5,22 +5,20 @@ use std::path::PathBuf;
 use std::sync::Arc;
 use std::time::Duration;
 
-use biplane_model::{Address, MaxLoss};
+use biplane_model::Address;
 use indicatif::HumanBytes;
-use tokio::time::{Instant, sleep, timeout, timeout_at};
+use tokio::time::{Instant, sleep, timeout};
 
-use super::outgoing::{Failure, Outgoing};
-use super::pool::{self, CopyId, Notes};
+use super::link::{Link, Transit};
+use super::outgoing::Failure;
+use super::pool::{self, CopyId};
 use super::roles::new_history;
 use super::state::{Status, Writes};
-use super::stream::Changes;
 use super::sys::{self, Access};
 use super::volume::Volume;
-use super::wire::{self, Ending, Purpose, Reply, Request, Stream, Transfer, Welcome};
-use super::{Files, deep, locked, pace, staging};
+use super::wire::{self, Purpose, Reply, Transfer, Welcome};
+use super::{Files, deep, locked, staging};
 
-/// Time between two signs of life on an idle connection.
-const PING_EVERY: Duration = Duration::from_secs(1);
 /// Delay before the standby is asked again.
 const RETRY: Duration = Duration::from_millis(200);
 /// The longest delay after copies that have failed. It doubles with each, so that no link is filled in vain.
@@ -57,7 +55,11 @@ pub(super) struct Sending {
     pub(super) look_at: Option<Instant>,
     /// The newest copy that the standby is known to have.
     pub(super) confirmed: Option<CopyId>,
+    /// The last snapshot whose arrival the standby has answered.
+    pub(super) arrived: Option<Taken>,
     pub(super) took: Option<Duration>,
+    /// The earliest time for a copy that nobody waits for.
+    pub(super) rests_until: Option<Instant>,
     pub(super) failure: Option<String>,
     pub(super) progress: Option<String>,
     pub(super) deep: Deep,
@@ -85,28 +87,18 @@ impl From<u64> for Sending {
     }
 }
 
-/// A connection to the standby.
-struct Link {
-    stream: Stream,
-    /// The newest copy that both hosts have.
-    common: Option<CopyId>,
-    /// The standby's newest copy.
-    newest: Option<CopyId>,
-    notes: Option<Notes>,
-    /// Whether the next stream is to have no parent.
-    must_send_all: bool,
-}
-
-/// A copy that has begun, and the time at which it did.
-struct Begun {
-    outgoing: Outgoing,
-    at: Instant,
+/// A snapshot for the standby.
+#[derive(Clone, Copy, Debug)]
+pub(super) struct Snapshot {
+    pub(super) taken: Taken,
+    /// The last of the waiting responses whose writes it has.
+    pub(super) ticket: u64,
 }
 
 /// Where a source sends its copies.
 #[derive(Clone)]
-struct Route {
-    volume: Arc<Volume>,
+pub(super) struct Route {
+    pub(super) volume: Arc<Volume>,
     standby: Address,
     history: Option<u64>,
     round: u64,
@@ -135,7 +127,7 @@ impl Status {
         })
     }
 
-    fn is_in_a_hurry(&self) -> bool {
+    pub(super) fn is_in_a_hurry(&self) -> bool {
         self.writes != Writes::Open || self.entry.as_ref().is_some_and(|it| it.is_awaited)
     }
 
@@ -188,14 +180,14 @@ impl Files {
     }
 
     async fn keep_sending_to(&self, route: &Route) {
-        let (mut begun, mut pause, mut broken) = (None, RETRY, 0);
+        let (mut transit, mut pause, mut broken) = (Transit::default(), RETRY, 0);
         loop {
             let confirmed = self.status().sending.confirmed;
-            let (why, has_ended) = match self.connect(route, &mut begun).await {
+            let (why, has_ended) = match self.connect(route, &mut transit).await {
                 Err(why) => (why, false),
-                Ok((mut link, arrived)) => {
+                Ok(mut link) => {
                     link.must_send_all = broken >= BROKEN_STREAMS;
-                    let failure = self.use_link(route, link, &mut begun, arrived).await;
+                    let failure = self.use_link(route, link, &mut transit).await;
                     if matches!(failure, Failure::LongPath) {
                         self.status().sending.deep = Deep::Unknown;
                     }
@@ -208,7 +200,7 @@ impl Files {
                     };
                     let has_ended = !matches!(failure, Failure::Connection(_));
                     if has_ended {
-                        begun = None;
+                        transit = Transit::default();
                         self.status().sending.is_wanted = true;
                     }
                     (failure.to_string(), has_ended)
@@ -239,8 +231,8 @@ impl Files {
         }
     }
 
-    /// Also returns the bytes of the begun copy that have arrived. One that cannot go on is given up.
-    async fn connect(&self, route: &Route, begun: &mut Option<Begun>) -> Reply<(Link, u64)> {
+    /// Gives up the copies in transit that cannot go on.
+    async fn connect(&self, route: &Route, transit: &mut Transit) -> Reply<Link> {
         let (stream, welcome) = wire::greet(&self.settings, &route.standby).await?;
         if let Some(why) = welcome.refusal {
             return Err(why);
@@ -255,114 +247,50 @@ impl Files {
             self.begin_sending();
             return Err("the standby has later copies than this host has made".to_owned());
         }
-        let goes_on = |it: &Begun| {
-            let (copy, arrived) = welcome.partial?;
-            (copy == it.outgoing.transfer.copy && it.outgoing.reaches(arrived)).then_some(arrived)
-        };
-        let arrived = begun.as_ref().and_then(goes_on);
-        let common = newest_common(&route.volume, &welcome);
-        if arrived.is_none() {
-            *begun = None;
-            let mut status = self.status();
-            status.sending.is_wanted |=
-                status.sending.last.is_none_or(|it| Some(it.copy) != welcome.newest);
-            status.sending.confirmed = common.filter(|it| Some(*it) == welcome.newest);
-        }
-        Ok((
-            Link { stream, common, newest: welcome.newest, notes: None, must_send_all: false },
-            arrived.unwrap_or(0),
-        ))
+        let (resumed, arrived) = transit.resume(welcome.partial).unzip();
+        let (common, newest) = (newest_common(&route.volume, &welcome), welcome.newest);
+        let Status { sending, confirmations, .. } = &mut *self.status();
+        confirmations.begin_again();
+        sending.is_wanted |= confirmations.need_snapshot()
+            || sending.last.is_none_or(|it| Some(it.copy) != resumed.or(newest));
+        sending.confirmed = common.filter(|it| Some(*it) == newest);
+        sending.rests_until = None;
+        Ok(Link { stream, common, newest, arrived: arrived.unwrap_or(0), must_send_all: false })
     }
 
-    async fn use_link(
-        &self,
-        route: &Route,
-        mut link: Link,
-        begun: &mut Option<Begun>,
-        mut arrived: u64,
-    ) -> Failure {
-        let mut due = Instant::now();
-        loop {
-            let step = match begun {
-                Some(copy) => {
-                    let sent =
-                        self.send_copy(route, &mut link, copy, std::mem::take(&mut arrived)).await;
-                    due = self.due_after(copy);
-                    sent.map(|()| None)
-                }
-                None => self.begin_or_ping(route, &mut link, due).await,
-            };
-            match step {
-                Ok(next) => *begun = next,
-                Err(failure) => return failure,
-            }
-        }
-    }
-
-    fn due_after(&self, Begun { outgoing, at }: &Begun) -> Instant {
-        let max_loss = self.status().entry.as_ref().map_or(MaxLoss::None, |it| it.max_loss);
-        *at + pace::period(at.elapsed(), outgoing.changes.scattered, max_loss)
-    }
-
-    async fn begin_or_ping(
-        &self,
-        route: &Route,
-        link: &mut Link,
-        due: Instant,
-    ) -> Result<Option<Begun>, Failure> {
-        let is_due = async {
-            self.until(|it| it.sending.is_wanted.then_some(())).await;
-            let _ = timeout_at(due, self.until(|it| it.is_in_a_hurry().then_some(()))).await;
-        };
-        if timeout(PING_EVERY, is_due).await.is_err() {
-            wire::send(&mut link.stream, &Request::Ping).await.map_err(Failure::Connection)?;
-            let newest: Reply<Option<CopyId>> =
-                wire::receive(&mut link.stream).await.map_err(Failure::Connection)?;
-            if newest != Ok(link.newest) {
-                return Err(Failure::Connection(io::Error::other("the standby has changed")));
-            }
-            self.status().sending.failure = None;
-            return Ok(None);
-        }
-        let (at, volume, common) = (Instant::now(), Arc::clone(&route.volume), link.common);
-        let parent = common.filter(|_| !link.must_send_all);
-        let transfer =
-            self.blocking(move |files| files.take_snapshot(&volume, common, parent)).await?;
-        let volume = &route.volume;
-        Ok(Some(Begun {
-            outgoing: Outgoing::start(volume, &volume.pool.copy(&transfer.copy), transfer)?,
-            at,
-        }))
-    }
-
-    fn take_snapshot(
+    pub(super) fn take_snapshot(
         &self,
         volume: &Volume,
         base: Option<CopyId>,
         parent: Option<CopyId>,
-    ) -> io::Result<Transfer> {
+    ) -> io::Result<(Snapshot, Transfer)> {
         let _changing = locked(&self.changing);
         if !volume.pool.read(|it| it.is_source) {
             return Err(io::Error::other("this host has become the standby"));
         }
         // One step takes the number and the wish, so a fence gets either this snapshot or another.
-        let copy = self.change(|status| {
+        let (copy, ticket) = self.change(|status| {
             let copy = status.next_copy(volume);
             (status.sending.is_taking, status.sending.is_wanted) = (true, false);
-            copy
+            (copy, status.confirmations.begin_snapshot())
         });
         let taken = self.snapshot_live(volume, copy).map(|changed_in| Taken { copy, changed_in });
-        self.change(|Status { sending, .. }| {
+        self.change(|Status { sending, confirmations, .. }| {
             sending.is_taking = false;
             let Ok(taken) = taken else { return };
             let before = sending.last.replace(taken);
             sending.quiet_since =
                 before.is_some_and(|it| it.changed_in == taken.changed_in).then_some(taken);
+            // A request that has changed nothing need not wait for the standby.
+            let on_standby = sending.arrived.filter(|it| Some(it.copy) == sending.confirmed);
+            if on_standby.is_some_and(|it| it.changed_in == taken.changed_in) {
+                confirmations.note_copied(ticket);
+            }
         });
-        taken?;
+        let snapshot = Snapshot { taken: taken?, ticket };
         let parent = parent.filter(|it| volume.pool.copies().contains(it));
         let bytes = if parent.is_some() { 0 } else { self.size_of_live(volume)? };
-        Ok(Transfer { copy, base, parent, bytes, purpose: Purpose::Copy })
+        Ok((snapshot, Transfer { copy, base, parent, bytes, purpose: Purpose::Copy }))
     }
 
     /// Takes a snapshot that `btrfs send` can read, and returns the last transaction that had changed `live`.
@@ -393,42 +321,6 @@ impl Files {
         pool.take(copy, &folded)?;
         pool::destroy(&folded)?;
         Ok(changed_in)
-    }
-
-    async fn send_copy(
-        &self,
-        route: &Route,
-        link: &mut Link,
-        begun: &mut Begun,
-        arrived: u64,
-    ) -> Result<(), Failure> {
-        let (Transfer { copy, bytes, .. }, at) = (begun.outgoing.transfer.clone(), begun.at);
-        let progress = |sent| {
-            if at.elapsed() > PROGRESS_AFTER {
-                let sending = &mut self.status().sending;
-                (sending.failure, sending.progress) =
-                    (None, Some(progress_of("sent", sent, bytes)));
-            }
-        };
-        let known = &mut link.notes;
-        let ending = async |changes: &Changes| {
-            let (volume, owners) = (Arc::clone(&route.volume), changes.owners.clone());
-            let learned = self.blocking(move |_| {
-                volume.pool.change(|it| it.notes.owners.learn(&owners, &it.mapping))?;
-                Ok(volume.pool.read(|it| it.notes.clone()))
-            });
-            let notes = learned.await?;
-            self.change(|it| it.reach.note_copy(changes.has_outward_link));
-            let is_new = known.replace(notes.clone()).is_none_or(|it| it != notes);
-            Ok(Ending { notes: is_new.then_some(notes), touched: changes.touched() })
-        };
-        begun.outgoing.send(&mut link.stream, arrived, progress, ending).await?;
-        (link.common, link.newest, link.must_send_all) = (Some(copy), Some(copy), false);
-        self.change(|Status { sending, .. }| {
-            (sending.confirmed, sending.took) = (Some(copy), Some(at.elapsed()));
-            (sending.failure, sending.progress) = (None, None);
-        });
-        Ok(())
     }
 }
 

@@ -20,7 +20,7 @@ use super::state::Attachment;
 use super::sys::{self, Access};
 use super::tree::{self, Found, Next, if_there};
 use super::volume::{Layout, Volume};
-use super::wire::{self, Ending, Merged, Purpose, Transfer};
+use super::wire::{self, Merged, Purpose, Transfer};
 use super::writers::{Holding, check_unused};
 use super::{Files, locked, now};
 
@@ -51,7 +51,17 @@ struct Set {
 impl Set {
     fn new(id: String, kind: SetKind, directory: &Path, content: Content) -> Self {
         let directory = directory.display().to_string();
-        Self { shown: FileSet { id, kind, directory, count: None, files: Vec::new() }, content }
+        Self {
+            shown: FileSet {
+                id,
+                kind,
+                directory,
+                count: None,
+                files: Vec::new(),
+                kept_until: None,
+            },
+            content,
+        }
     }
 }
 
@@ -205,6 +215,8 @@ impl Files {
                 Content::Snapshot(copy),
             );
             set.shown.count = diverged.map_or_else(|| burst.map(|it| it.files), |it| it.files);
+            set.shown.kept_until =
+                diverged.and_then(|it| it.kept_until).map(biplane_model::WallTime);
             sets.push(set);
         }
         if volume.inside().is_empty() && !self.status().is_heard() {
@@ -568,7 +580,7 @@ impl Files {
         )?;
         let progress =
             |sent| tell.now_and_then(|| format!("{} sent to the active plane", HumanBytes(sent)));
-        let sent = outgoing.send(&mut stream, 0, progress, async |_| Ok(Ending::default())).await;
+        let sent = outgoing.send_set(&mut stream, progress).await;
         sent.map_err(|why| {
             let check = match why {
                 Failure::Connection(_) => {

@@ -8,6 +8,7 @@ use std::time::Duration;
 use biplane_model::{Concern, ConcernKind, DatabaseRole, DatabaseState, FilesAnswer, Fork};
 use tokio::time::{Instant, timeout};
 
+use super::confirm::Confirmations;
 use super::pool::{CopyId, Record};
 use super::reach::Reach;
 use super::send::{Sending, Taken};
@@ -65,6 +66,7 @@ pub(super) struct Status {
     pub(super) permitted: Option<String>,
     pub(super) is_forked: bool,
     pub(super) sending: Sending,
+    pub(super) confirmations: Confirmations,
     /// The last time at which a source has spoken to this standby.
     pub(super) heard_at: Option<Instant>,
     /// The progress of a long copy to this host, or why the last one failed.
@@ -156,7 +158,7 @@ impl Files {
             let is_awaited = status.entry.as_ref().is_some_and(|it| it.is_awaited);
             let Sending { is_taking, is_wanted, quiet_since, look_at, .. } = status.sending;
             match quiet_since {
-                _ if is_taking => Known::Position(None),
+                _ if is_taking && !is_wanted => Known::Position(None),
                 Some(_) if !is_wanted && !is_awaited && look_at > Some(Instant::now()) => {
                     Known::Position(None)
                 }
@@ -207,7 +209,8 @@ impl Files {
         {
             concerns.extend(self.not_moved_in(status));
         }
-        let has_diverged = |it: &Record| it.diverged.iter().any(|it| it.files.is_some());
+        let has_diverged =
+            |it: &Record| it.diverged.iter().any(|it| it.files.is_some() && it.needs_operator());
         if status.volume().is_some_and(|it| it.pool.read(has_diverged)) {
             let advice = format!("run `{}` there", self.settings.command("list"));
             concerns.push(Concern::new(
@@ -236,6 +239,7 @@ impl Files {
             role,
             position,
             history: history.map(history_name).unwrap_or_default(),
+            synchronous: role == DatabaseRole::Primary && status.is_synchronous(),
             fork: status.fork_id().filter(|_| status.is_forked).map(|id| Fork {
                 id,
                 transactions: None,
@@ -261,12 +265,16 @@ impl Files {
             };
             let waits = || "it waits for its first copy".to_owned();
             let note = status.is_following.then(|| status.receiving.clone().unwrap_or_else(waits));
-            return DatabaseState { note, ..DatabaseState::of_role(role) };
+            let synchronous = role == DatabaseRole::Primary && status.is_synchronous();
+            return DatabaseState { note, synchronous, ..DatabaseState::of_role(role) };
         };
         let fork = volume.pool.read(|record| {
             let left = record.left?;
             let kept = record.diverged.iter().find(|it| it.copy.history == left.history);
-            let saved = kept.map(|it| volume.pool.copy(&it.copy).display().to_string());
+            // A path raises the alarm that asks for a decision.
+            let saved = kept
+                .filter(|it| it.needs_operator())
+                .map(|it| volume.pool.copy(&it.copy).display().to_string());
             Some(Fork { id: history_name(left.history), transactions: left.files, saved })
         });
         DatabaseState {

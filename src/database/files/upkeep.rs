@@ -9,6 +9,7 @@ use biplane_model::{Concern, ConcernKind};
 use tokio::time::{Instant, sleep};
 
 use super::backing::run;
+use super::link::IN_TRANSIT;
 use super::pool::CopyId;
 use super::sets::differences;
 use super::settings::OwnersBy;
@@ -97,6 +98,13 @@ impl Files {
         if is_unsealed && let Ok(_moving) = self.moving.try_lock() {
             self.seal(&volume)?;
         }
+        let (has_gateway, clock) = (self.status().confirmations.were_asked_for(), now().0);
+        // Both hosts' clocks must run ahead before that deletes a set.
+        let now = volume.pool.newest().map_or(0, |it| it.time.min(clock));
+        volume.pool.change(|record| {
+            record.has_gateway |= has_gateway;
+            record.diverged.retain(|it| it.kept_until.is_none_or(|until| now < until));
+        })?;
         self.thin(&volume)?;
         self.count_diverged(&volume)
     }
@@ -151,12 +159,16 @@ impl Files {
         let (history, is_source) = volume.pool.read(|it| (it.history, it.is_source));
         let status = self.status();
         needed.extend(status.shown.into_iter().chain(status.sending.confirmed));
-        // Until the standby has said which copy it has, that may be the one from before the promotion, or one since.
-        if is_source && status.sending.confirmed.is_none() {
-            let copies = volume.pool.copies();
-            needed.extend(copies.iter().rfind(|it| Some(it.history) != history));
-            needed.extend(copies.iter().filter(|it| Some(it.history) == history).rev().take(3));
+        if !is_source {
+            return needed;
         }
+        // Until the standby has said which copy it has, that may be the one from before the promotion, or one since.
+        let (copies, confirmed) = (volume.pool.copies(), status.sending.confirmed);
+        if confirmed.is_none() {
+            needed.extend(copies.iter().rfind(|it| Some(it.history) != history));
+        }
+        let own = copies.iter().filter(|it| Some(it.history) == history).rev().take(IN_TRANSIT + 1);
+        needed.extend(own.take_while(|it| Some(**it) != confirmed));
         needed
     }
 

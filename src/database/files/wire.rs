@@ -1,7 +1,7 @@
 //! The connection between the two agents: TLS with a key that both derive from their shared secret.
 //!
 //! The side that connects sends a [`Request`], and gets one [`Reply`]. After `Begin`, it sends the stream of `btrfs send` and
-//! `End` without waiting, so a copy takes one round trip. The connection stays open for the next.
+//! `End` without waiting, so a copy takes one round trip. The next can follow before the reply.
 
 use std::io;
 use std::path::Path;
@@ -54,7 +54,8 @@ pub(super) enum Request {
     },
     /// Tells an idle standby that it has all. The reply is its newest copy.
     Ping,
-    /// A stream follows, from this byte on. The reply comes after `End`, or earlier with an error, and has a [`Merged`].
+    /// A stream follows, from this byte on. The reply comes after `End`, or earlier with an error. For a copy it is
+    /// that of a ping, and for a set a [`Merged`].
     Begin {
         transfer: Transfer,
         offset: u64,

@@ -21,7 +21,7 @@ use crate::tool;
 
 /// The largest size of a saved fork.
 const SAVED_BYTES: u64 = 1 << 30;
-/// The number of saved forks that are kept.
+/// The number of saved forks that are kept. Older ones are deleted after `FORK_KEPT`.
 const SAVED_FORKS: usize = 5;
 
 impl Mysql {
@@ -192,5 +192,8 @@ fn remove_old_forks(directory: &Path) -> io::Result<()> {
         }
     }
     forks.sort();
-    forks.iter().rev().skip(SAVED_FORKS).try_for_each(|(_, path)| fs::remove_file(path))
+    let older = forks.iter().rev().skip(SAVED_FORKS);
+    older
+        .filter(|(saved_at, _)| saved_at.elapsed().is_ok_and(|it| it > crate::engine::FORK_KEPT))
+        .try_for_each(|(_, path)| fs::remove_file(path))
 }

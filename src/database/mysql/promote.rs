@@ -40,6 +40,8 @@ impl Mysql {
             return Err(EngineError(text.to_owned()));
         }
         let session = &mut self.start_step().await?;
+        // Without the plugin, the agent withdraws the first bound, and the next attempt needs none.
+        self.note_semisync(session).await?;
         let snapshot = Snapshot::read(session).await?;
         self.remember(&snapshot)?;
         if !snapshot.is_writable {

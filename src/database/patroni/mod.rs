@@ -148,6 +148,14 @@ impl Engine for Patroni {
         concerns::of_archiver(&primary, Duration::ZERO).await.ok()?
     }
 
+    async fn left_behind(&self) -> Vec<Finding> {
+        let looks = self.look_at_all().await;
+        let Some(primary) = looks.iter().find(|look| look.is_primary()) else { return Vec::new() };
+        let Ok(client) = primary.member.server.connect().await else { return Vec::new() };
+        let found = crate::postgresql::left_behind::left_behind(&client, &self.settings.disposable);
+        found.await.unwrap_or_default()
+    }
+
     async fn deactivate(&self) -> Result<(), EngineError> {
         self.checkpoint().await;
         self.fence().await

@@ -40,7 +40,7 @@ struct Parameters {
     findings: Vec<Finding>,
 }
 
-async fn parameters(server: &Server) -> Result<Parameters, Miss> {
+async fn parameters(server: &Server, disposable: &[String]) -> Result<Parameters, Miss> {
     let query = "SELECT current_setting('server_version_num')::int / 10000,
         current_setting('is_superuser')::bool,
         current_setting('wal_log_hints')::bool OR current_setting('data_checksums')::bool,
@@ -53,7 +53,8 @@ async fn parameters(server: &Server) -> Result<Parameters, Miss> {
         (row.try_get(0).map_err(missed)?, row.try_get(1).map_err(missed)?);
     let mut findings = Vec::new();
     if superuser {
-        let surveyed = survey(&client, &server.to_string(), major.cast_unsigned()).await;
+        let surveyed =
+            survey(&client, &server.to_string(), major.cast_unsigned(), disposable).await;
         findings = surveyed.map_err(Miss::failed)?;
     }
     Ok(Parameters {
@@ -100,7 +101,7 @@ impl Patroni {
     }
 
     async fn check_server(&self, server: &Server, found: &mut Findings) {
-        let it = match within(TIMEOUT, parameters(server)).await {
+        let it = match within(TIMEOUT, parameters(server, &self.settings.disposable)).await {
             Ok(parameters) => parameters,
             Err(miss) => {
                 let advice = "check `login`, `port` and pg_hba.conf";

@@ -27,6 +27,8 @@ pub struct PatroniSettings {
     pub start: Vec<String>,
     /// The directory of `pg_waldump`, if it is not in a usual place.
     pub bin_dir: Option<PathBuf>,
+    /// The unlogged tables, the databases with such tables, and the logical slots that a move may lose.
+    pub disposable: Vec<String>,
 }
 
 impl PatroniSettings {

@@ -23,7 +23,7 @@ const SAVED_WAL_BYTES: u64 = 4 << 30;
 /// Maximum size of the readable listing of a fork's WAL, in bytes.
 const LISTING_BYTES: usize = 64 << 20;
 
-/// Number of forks of PostgreSQL whose WAL is kept. The oldest is deleted first.
+/// Number of forks of PostgreSQL whose WAL is kept. Older ones are deleted after `FORK_KEPT`.
 const FORKS_KEPT: usize = 5;
 
 const LISTING: &str = "records.txt";
@@ -253,6 +253,11 @@ impl Server {
         };
         publish().map_err(files::cannot("create", &target))?;
         for path in older.iter().rev().skip(FORKS_KEPT - 1) {
+            let saved_at = path.metadata().and_then(|it| it.modified());
+            if saved_at.is_ok_and(|it| it.elapsed().unwrap_or_default() < crate::engine::FORK_KEPT)
+            {
+                continue;
+            }
             tokio::fs::remove_dir_all(path).await.map_err(files::cannot("remove", path))?;
         }
         Ok(target)

@@ -28,6 +28,7 @@ pub(crate) mod files;
 mod follow;
 mod fork;
 mod layout;
+pub(crate) mod left_behind;
 pub(crate) mod mark;
 mod needs;
 mod overrides;
@@ -91,6 +92,8 @@ pub struct PostgresqlSettings {
     /// A program and its arguments, which fill the empty data directory from a backup. Without one,
     /// a fresh copy comes from the primary.
     pub restore: Vec<String>,
+    /// The unlogged tables, the databases with such tables, and the logical slots that a move may lose.
+    pub disposable: Vec<String>,
 }
 
 impl PostgresqlSettings {
@@ -225,6 +228,13 @@ impl Engine for Postgresql {
         concerns::of_archiver(&self.0.connect_local().await.ok()?.client, Duration::ZERO)
             .await
             .ok()?
+    }
+
+    async fn left_behind(&self) -> Vec<Finding> {
+        let Ok(session) = self.0.connect_local().await else { return Vec::new() };
+        left_behind::left_behind(&session.client, &self.0.settings.disposable)
+            .await
+            .unwrap_or_default()
     }
 
     async fn prepare_move(&self) -> Result<()> {

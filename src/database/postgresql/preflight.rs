@@ -188,7 +188,15 @@ impl Server {
             }
             let facts = session.row(FACTS).await?;
             if is_own || scope == Scope::Both {
-                check_settings(name, &session, &facts, topology.max_loss, findings).await?;
+                check_settings(
+                    name,
+                    &session,
+                    &facts,
+                    topology.max_loss,
+                    &self.settings.disposable,
+                    findings,
+                )
+                .await?;
             }
             if is_own {
                 self.check_own_start(&facts, findings);
@@ -282,6 +290,7 @@ async fn check_settings(
     session: &Session,
     facts: &Row,
     max_loss: MaxLoss,
+    disposable: &[String],
     findings: &mut Findings,
 ) -> Result<()> {
     use Severity::{Error, Warning};
@@ -345,7 +354,7 @@ async fn check_settings(
             findings.0.push(concerns::weak_commits(kind, name, &level).into());
         }
     }
-    findings.0.extend(survey(&session.client, name, facts.get("major")?).await?);
+    findings.0.extend(survey(&session.client, name, facts.get("major")?, disposable).await?);
     if findings.0.len() == before {
         findings.pass(format!("the settings of {name} allow a switchover and a rewind"));
     }
@@ -434,6 +443,6 @@ fn check_likeness(primary: &Row, standby: &Row, findings: &mut Findings) {
         let text = format!("the standby has no copy of the failover slots {}", missing.join(", "));
         let advice = "set sync_replication_slots and hot_standby_feedback to on, on both servers. \
              The copy appears once the consumer has caught up";
-        findings.add(Severity::Warning, text, advice);
+        findings.add(Severity::Error, text, advice);
     }
 }

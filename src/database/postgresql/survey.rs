@@ -3,6 +3,7 @@
 use tokio_postgres::Client;
 
 use super::Result;
+use super::left_behind::left_behind;
 use super::session::rows;
 use crate::engine::Finding;
 use crate::engine::Severity::{self, Error, Warning};
@@ -18,34 +19,24 @@ struct Rule {
     advice: &'static str,
 }
 
-const RULES: [Rule; 7] = [
+const RULES: [Rule; 6] = [
     Rule {
-        severity: Warning,
+        severity: Error,
         since: 13,
-        // The agent may enter only one database, but sees the init forks of all.
+        // The agent writes a tab before the unit of its own limit. The alarm comes when a slot has used half of that.
         query: "
-            SELECT string_agg(CASE WHEN datname <> current_database()
-                THEN 'those of the database ' || datname
-                ELSE (SELECT string_agg(oid::regclass::text, ', ') FROM (SELECT oid FROM pg_class
-                       WHERE relpersistence = 'u' AND relkind = 'r' ORDER BY relname LIMIT 8) AS few)
-                END, ', ') AS found
-              FROM pg_database AS database WHERE NOT pg_is_in_recovery() AND EXISTS (
-                SELECT FROM pg_ls_dir('base/' || database.oid, true, false) AS file
-                 WHERE file LIKE '%init' AND file <> 'pg_internal.init')",
-        text: "has unlogged tables, which every move and every drill empties",
-        advice: "to keep their rows, run ALTER TABLE … SET LOGGED",
-    },
-    Rule {
-        severity: Warning,
-        since: 13,
-        query: "
-            SELECT string_agg(slot_name, ', ' ORDER BY slot_name) AS found
-              FROM pg_replication_slots AS slot
-             WHERE slot_type = 'logical' AND NOT temporary AND NOT pg_is_in_recovery()
-               AND NOT coalesce((to_jsonb(slot) ->> 'failover')::bool, false)",
-        text: "has logical slots whose consumers will not follow a move",
-        advice: "from PostgreSQL 17 on, create them with `failover`. Otherwise create them again on \
-            the new primary, and let their consumers take a new snapshot",
+            SELECT string_agg(slot_name || CASE wal_status WHEN 'lost' THEN ' (given up)' ELSE '' END,
+                              ', ' ORDER BY slot_name) AS found
+              FROM pg_replication_slots
+             WHERE NOT temporary AND NOT pg_is_in_recovery()
+               AND slot_name::text NOT IN ('biplane_standby', current_setting('primary_slot_name'))
+               AND (wal_status = 'lost'
+                    OR safe_wal_size < pg_size_bytes(current_setting('max_slot_wal_keep_size')) / 2)
+               AND EXISTS (SELECT FROM pg_file_settings
+                            WHERE name = 'max_slot_wal_keep_size' AND setting LIKE E'%\\tMB')",
+        text: "has slots that are about to pass the agent's limit on WAL, or have passed it",
+        advice: "let their consumers catch up, or set max_slot_wal_keep_size yourself. Drop a slot that is \
+            given up, and let its consumer begin anew",
     },
     Rule {
         severity: Error,
@@ -97,8 +88,13 @@ const RULES: [Rule; 7] = [
 ];
 
 /// Checks the server that `client` is connected to, and calls it `name`.
-pub(crate) async fn survey(client: &Client, name: &str, major: u32) -> Result<Vec<Finding>> {
-    let mut findings = Vec::new();
+pub(crate) async fn survey(
+    client: &Client,
+    name: &str,
+    major: u32,
+    disposable: &[String],
+) -> Result<Vec<Finding>> {
+    let mut findings = left_behind(client, disposable).await?;
     for Rule { severity, query, text, advice, .. } in RULES.iter().filter(|it| it.since <= major) {
         let row = rows(client, query).await?.pop();
         if let Some(found) = row.as_ref().map(|it| it.text("found")).filter(|it| !it.is_empty()) {

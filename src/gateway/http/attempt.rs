@@ -156,7 +156,14 @@ impl Exchange<'_> {
             (Err(failure), _) => Err(failure),
         };
         let mut outcome = match outcome {
-            Ok(answer) if self.is_sample_on(plane) => Box::pin(ReadAhead::fill(answer)).await,
+            Ok(answer) if self.is_sample_on(plane) => {
+                Box::pin(ReadAhead::fill(
+                    answer,
+                    limits::SAMPLE_READ_AHEAD,
+                    limits::SAMPLE_READ_FOR,
+                ))
+                .await
+            }
             outcome => outcome,
         };
         let now = outcome.as_ref().map_or_else(|_| Instant::now(), |it| it.connection.used);

@@ -5,6 +5,7 @@ use std::future::poll_fn;
 use std::pin::Pin;
 use std::sync::Arc;
 use std::task::{Context, Poll, ready};
+use std::time::Duration;
 
 use biplane_kernel::served::FailureKind;
 use bytes::{Buf, Bytes};
@@ -19,6 +20,7 @@ use tokio::time::{Instant, Sleep, timeout};
 use super::abandoned;
 use super::attempt::{Outcome, PlaneResponse};
 use super::buffers::{self, Buffers};
+use super::confirm::EndGate;
 use super::failure::Failure;
 use super::front::Backend;
 use super::grpc::{self, WholeMessages};
@@ -61,6 +63,8 @@ pub(super) struct PlaneBody {
     pub(super) connection: Checkout,
     pub(super) backend: Arc<Backend>,
     pub(super) ahead: Option<Box<ReadAhead>>,
+    /// Present until the agent has confirmed the end of a response to a write.
+    pub(super) end: Option<Box<EndGate>>,
     /// Counts the request when the body is dropped.
     pub(super) visit: Option<Box<Visit>>,
     /// Expires when a gRPC call turns out to be a stream.
@@ -84,19 +88,23 @@ pub(super) fn is_event_stream(headers: &HeaderMap) -> bool {
 #[derive(Default)]
 pub(super) struct ReadAhead {
     frames: VecDeque<Frame<Bytes>>,
-    is_whole: bool,
+    pub(super) is_whole: bool,
 }
 
 impl ReadAhead {
     /// Reads the start of a response. Fails if it breaks off there.
-    pub(super) async fn fill(mut answer: Box<PlaneResponse>) -> Outcome {
+    pub(super) async fn fill(
+        mut answer: Box<PlaneResponse>,
+        bytes: usize,
+        time_limit: Duration,
+    ) -> Outcome {
         if is_event_stream(answer.response.headers()) {
             return Ok(answer);
         }
         let (mut ahead, version) = (Self::default(), answer.response.version());
         let body = answer.response.body_mut();
         let read = async {
-            while ahead.bytes() < limits::SAMPLE_READ_AHEAD && !ahead.is_whole {
+            while ahead.bytes() < bytes && !ahead.is_whole {
                 match poll_fn(|context| poll_whole(body, version, context)).await {
                     Some(frame) => ahead.frames.push_back(frame.map_err(|_| Failure::Broken)?),
                     None => ahead.is_whole = true,
@@ -104,7 +112,7 @@ impl ReadAhead {
             }
             Ok(())
         };
-        timeout(limits::SAMPLE_READ_FOR, read).await.unwrap_or(Ok(()))?;
+        timeout(time_limit, read).await.unwrap_or(Ok(()))?;
         answer.ahead = Some(Box::new(ahead));
         Ok(answer)
     }
@@ -138,7 +146,7 @@ impl PlaneBody {
 
     /// Returns whether the plane would go on working, with a slot, after its client has left.
     fn outlasts_client(&self) -> bool {
-        self.slot.is_limited() && self.version < Version::HTTP_2 && !self.is_end_stream()
+        self.slot.is_limited() && self.version < Version::HTTP_2 && !self.has_plane_ended()
     }
 
     /// Reads the rest of the response, so that its slot is free only when the plane is done.
@@ -193,7 +201,35 @@ impl PlaneBody {
         polled
     }
 
+    /// Like `poll_plane`, but the client gets the end only after the agent's confirmation.
+    fn poll_confirmed(&mut self, context: &mut Context<'_>) -> Polled {
+        let Some(end) = &mut self.end else { return self.poll_plane(context) };
+        if end.holds() {
+            let last = ready!(end.poll(context));
+            self.end = None;
+            return Poll::Ready(last);
+        }
+        let frame = ready!(self.poll_plane(context)?);
+        if frame.as_ref().is_some_and(Frame::is_data) && !self.has_all_data() {
+            return Poll::Ready(frame.map(Ok));
+        }
+        if let Some(end) = &mut self.end {
+            end.hold(frame);
+        }
+        context.waker().wake_by_ref();
+        Poll::Pending
+    }
+
+    /// A client of HTTP/1 takes a response for whole once it has as many bytes as were announced.
+    fn has_all_data(&self) -> bool {
+        self.has_plane_ended() || self.size_hint().exact() == Some(0)
+    }
+
     fn is_end_stream(&self) -> bool {
+        self.has_plane_ended() && self.end.is_none()
+    }
+
+    fn has_plane_ended(&self) -> bool {
         match &self.ahead {
             Some(ahead) => ahead.frames.is_empty() && (ahead.is_whole || self.body.is_end_stream()),
             None => self.body.is_end_stream(),
@@ -213,7 +249,7 @@ impl PlaneBody {
             (self.visit, self.slot) = (None, Slot::default());
         }
         loop {
-            let frame = ready!(self.poll_plane(context)?);
+            let frame = ready!(self.poll_confirmed(context)?);
             let Some(messages) = &mut self.messages else { return Poll::Ready(frame.map(Ok)) };
             if frame.as_ref().and_then(Frame::trailers_ref).is_some_and(grpc::is_server_error)
                 && let Some(visit) = &mut self.visit

@@ -52,6 +52,8 @@ pub(super) enum Failure {
     Timeout,
     /// The response had begun when the plane broke it off, or the gateway cut it.
     Interrupted,
+    /// The plane has answered a write, and its agent has not confirmed that a failover keeps it.
+    Unconfirmed,
     /// The gateway failed the request for a drill.
     Drill,
 }
@@ -80,6 +82,7 @@ impl Failure {
             }
             Self::Unreachable | Self::Broken => "An earlier line names the server and the cause",
             Self::Timeout => "If the page is slow, raise `response_timeout`",
+            Self::Unconfirmed => "An earlier line names the agent and the cause",
             Self::Drill => "`biplane drill abort` ends the drill",
             _ => return None,
         })
@@ -149,6 +152,10 @@ impl Failure {
             Self::Broken => (
                 StatusCode::BAD_GATEWAY,
                 "The server sent no valid response. It may have received the request.",
+            ),
+            Self::Unconfirmed => (
+                StatusCode::BAD_GATEWAY,
+                "The server received the request, but its changes may not be saved. Check before you repeat it.",
             ),
             Self::Drill => (
                 StatusCode::SERVICE_UNAVAILABLE,

@@ -15,11 +15,12 @@ use tokio::time::timeout;
 use super::attempt::{Exchange, Outcome, PlaneResponse};
 use super::failure::Failure;
 use super::front::Backend;
-use super::request::Outgoing;
+use super::request::{Kind, Outgoing};
 use super::session::Session;
 use super::visit::Visit;
 use crate::hold::Running;
 use crate::lane::RequestOutcome;
+use crate::link::Access;
 use crate::{limits, link};
 
 /// Sends a request according to its route. If a switchover interrupts it, starts over if resending
@@ -72,8 +73,10 @@ pub(super) async fn forward(
 
 async fn on_planes(exchange: &mut Exchange<'_>) -> Outcome {
     let Exchange { backend, entry, request, .. } = *exchange;
+    // An upgraded connection may carry anything.
+    let access = if request.kind == Kind::Upgrade { Access::MayWrite } else { request.access() };
     let (first, other) =
-        link::planes(&backend.route, entry, request.user.address, Some(&request.headers));
+        link::planes(&backend.route, entry, request.user.address, Some(&request.headers), access);
     exchange.visit = Visit::begin(exchange, first, other);
     let exchange = &*exchange;
     let visit = exchange.visit.as_deref();

@@ -3,6 +3,7 @@
 use std::convert::Infallible;
 use std::sync::Arc;
 
+use biplane_kernel::served::FailureKind;
 use futures_util::future::BoxFuture;
 use hyper::body::Incoming;
 use hyper::header::{CONNECTION, CONTENT_LENGTH, HeaderValue};
@@ -24,10 +25,11 @@ use super::request::{Kind, Outgoing};
 use super::session::Session;
 use super::tunnel::Tunnel;
 use super::upload::Upload;
-use super::{grpc, local};
+use super::{confirm, grpc, local};
 use crate::hold::Closing;
 use crate::in_flight::Slot;
 use crate::limits;
+use crate::link::Access;
 use crate::when_woken::WhenWoken;
 
 /// The hyper service that handles the requests of one connection.
@@ -84,7 +86,15 @@ async fn answer(
     } else {
         Some(backend.route.hold.pass(&request.share).await.ok_or(Failure::HoldFull)?)
     };
-    let (answer, visit) = forward(session, backend, request, running.as_mut()).await?;
+    let (mut answer, mut visit) = forward(session, backend, request, running.as_mut()).await?;
+    let mut end = None;
+    if request.access() == Access::MayWrite {
+        let held = Box::pin(confirm::hold_head(session.shared(), backend, answer)).await;
+        if let Some(visit) = visit.as_mut().filter(|_| held.is_err()) {
+            visit.broke_off(FailureKind::Cut);
+        }
+        (answer, end) = held?;
+    }
     let PlaneResponse { mut response, connection, ahead, slot, .. } = *answer;
     let is_grpc = request.kind == Kind::Grpc && grpc::is_grpc(response.headers());
     if is_grpc {
@@ -104,6 +114,7 @@ async fn answer(
             connection,
             backend,
             ahead,
+            end,
             visit: visit.filter(|_| !has_events),
             streams_at: is_grpc.then(|| Box::pin(sleep(limits::STREAM_SERVED_AFTER))),
             running: running.filter(|_| request.kind == Kind::Plain && !is_stream),

@@ -134,6 +134,7 @@ impl Exchange<'_> {
             || active == RequestOutcome::Cancelled
             || self.has_login
             || entry.no_fallback
+            || entry.excluded.iter().any(|it| it != plane)
         {
             return;
         }

@@ -8,6 +8,7 @@
 //! | `front`, `rules`, `files` | a listener, and the selection of a route by host and path |
 //! | `handler` | one request, from its arrival to its response |
 //! | `request`, `upload`, `body`, `grpc`, `tunnel` | the forwarded request and response |
+//! | `confirm` | the wait of a write's response for the standby's files |
 //! | `buffers` | the memory of a body |
 //! | `headers`, `claims`, `forwarded`, `header_changes` | hop-by-hop headers, trusted proxies, configured headers |
 //! | `local`, `failure` | the gateway's own responses |
@@ -27,6 +28,7 @@ mod body;
 mod buffers;
 mod claims;
 mod client_io;
+mod confirm;
 mod failure;
 mod files;
 mod forward;

@@ -25,6 +25,7 @@ use super::{grpc, login};
 use crate::budget::{Charge, Share};
 use crate::destination::Destination;
 use crate::limits;
+use crate::link::Access;
 
 /// The kind of a request.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -199,6 +200,17 @@ impl Outgoing {
     pub(super) fn is_safe(&self) -> bool {
         self.upload.is_none()
             && matches!(self.method, Method::GET | Method::HEAD | Method::OPTIONS | Method::TRACE)
+    }
+
+    /// Returns what the method allows, by the registry of HTTP methods.
+    pub(super) fn access(&self) -> Access {
+        match self.method {
+            Method::GET | Method::HEAD | Method::OPTIONS | Method::TRACE => Access::Reads,
+            _ if matches!(self.method.as_str(), "PROPFIND" | "QUERY" | "REPORT" | "SEARCH") => {
+                Access::Reads
+            }
+            _ => Access::MayWrite,
+        }
     }
 
     /// Returns whether the request is safe or has not been seen by any plane.

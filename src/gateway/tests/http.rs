@@ -1,6 +1,7 @@
 //! Tests of `http` listeners with real clients and servers, and helpers for the submodules.
 
 mod budget;
+mod confirm;
 mod connections;
 mod experiments;
 mod faults;

@@ -12,6 +12,7 @@ use biplane_model::{DatabaseState, Epoch, GroupName, HolderName, PlaneName};
 use biplane_net::accept::{Slot, accept_loop};
 use biplane_net::stream::Stream;
 use bytes::Bytes;
+use futures_util::future::BoxFuture;
 use http_body_util::Full;
 use hyper::body::Incoming;
 use hyper::header::{CONNECTION, CONTENT_TYPE, HeaderValue};
@@ -19,9 +20,11 @@ use hyper::service::service_fn;
 use hyper::{Method, Request, Response, StatusCode};
 use hyper_util::rt::{TokioIo, TokioTimer};
 use serde::{Deserialize, Serialize};
-use tokio::net::{TcpListener, UnixListener};
+use tokio::net::{TcpListener, TcpStream, UnixListener};
+use tokio::time::Instant;
 use tokio_util::sync::CancellationToken;
 
+use super::confirm;
 use super::limits::{APP_CONNECTIONS, APP_REQUEST_BYTES, APP_REQUEST_TIMEOUT};
 use super::peer::{self, Signed};
 use super::watchdog::WatchdogState;
@@ -139,6 +142,15 @@ pub trait AgentStatusSource: Send + Sync + 'static {
     fn peer(&self, _request: &Signed) -> Option<Signed> {
         None
     }
+    /// Waits until a response that the group's application has given at `answered_at` may reach its user. An
+    /// error says why it never may.
+    fn confirm(
+        &self,
+        _group: &GroupName,
+        _answered_at: Instant,
+    ) -> BoxFuture<'static, Result<(), String>> {
+        Box::pin(async { Err("it has no files".to_owned()) })
+    }
 }
 
 /// Serves HTTP on a TCP listener until `stop` is cancelled.
@@ -147,8 +159,26 @@ pub async fn serve_tcp(
     listener: TcpListener,
     stop: CancellationToken,
 ) {
-    let serve = |(stream, _), slot| serve_one(&asked, Box::new(stream), slot);
+    let serve = |(stream, _), slot: Option<Slot>| {
+        if let Some(slot) = slot {
+            tokio::spawn(serve_any_version(Arc::clone(&asked), stream, slot));
+        }
+    };
     stop.run_until_cancelled(accept_loop(|| listener.accept(), APP_CONNECTIONS, serve)).await;
+}
+
+/// Gateways speak HTTP/2, and all others HTTP/1.
+async fn serve_any_version(asked: Arc<dyn AgentStatusSource>, stream: TcpStream, slot: Slot) {
+    let mut first = [0; confirm::PREFACE.len()];
+    let Ok(Ok(_)) = tokio::time::timeout(APP_REQUEST_TIMEOUT, stream.peek(&mut first)).await else {
+        return;
+    };
+    if first != confirm::PREFACE {
+        return serve_one(&asked, Box::new(stream), Some(slot));
+    }
+    // The connection works without this option.
+    let _ = stream.set_nodelay(true);
+    confirm::serve(asked, stream).await;
 }
 
 /// Serves HTTP on a Unix socket until `stop` is cancelled.
@@ -195,7 +225,7 @@ fn serve_one(asked: &Arc<dyn AgentStatusSource>, stream: Stream, slot: Option<Sl
 /// Patroni asks `/may-act` as soon as it has elected a member, and gives up the election after one refusal.
 async fn await_start(asked: &dyn AgentStatusSource, path: &str, is_in_use: &AtomicBool) {
     let Some(Ok(group)) = path.strip_prefix("/may-act/").map(GroupName::new) else { return };
-    let began = tokio::time::Instant::now();
+    let began = Instant::now();
     while began.elapsed() < asked.time_to_start(&group) {
         is_in_use.store(true, Ordering::Relaxed);
         tokio::time::sleep(Duration::from_millis(20)).await;

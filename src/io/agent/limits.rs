@@ -29,3 +29,10 @@ pub const RUNS_KEPT: usize = 64;
 /// Maximum size of each state file of an agent, in bytes. One file lists the epochs up to which the
 /// agent may not hold a lease again, the other the running hooks.
 pub const STATE_FILE_BYTES: u64 = 1 << 20;
+/// Maximum number of responses of one gateway that wait for an agent's confirmation. Further ones queue at the gateway.
+pub const CONFIRMATIONS: u32 = 10_000;
+/// Time after which a response that waits for the standby becomes an error. A withdrawal of the guarantee takes a few
+/// seconds, even if the controllers must first elect a leader.
+pub const CONFIRM_WITHIN: Duration = Duration::from_secs(25);
+/// Time for which a gateway repeats its question to an agent that it cannot reach. That outlasts the agent's restart.
+pub const CONFIRM_RETRY_FOR: Duration = Duration::from_secs(5);

@@ -4,6 +4,7 @@
 
 mod ask;
 mod cgroup;
+mod confirm;
 mod database_files;
 mod docker;
 mod hook;
@@ -26,6 +27,7 @@ pub use ask::{
     serve_unix,
 };
 pub use cgroup::{Cgroups, HookCgroup, NoCgroup};
+pub use confirm::Confirmers;
 pub use database_files::DatabaseFiles;
 pub use docker::Container;
 pub use hook::{HookEnd, HookRun, WaitingHook};

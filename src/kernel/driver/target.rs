@@ -301,6 +301,8 @@ pub(super) mod tests {
             hold: None,
             gateways: Vec::new(),
             no_fallback: false,
+            both_planes_write: false,
+            confirmers: BTreeMap::new(),
         }
     }
 

@@ -51,7 +51,7 @@ pub(crate) use database::Guarantor;
 pub use database::{
     Database, DatabaseEntry, DatabaseOrder, DatabaseReport, FilesOrder, FilesQuestion, FilesReply,
     KeptBound, OrderKind, OrderWish, PeerReply, PeerRequest, Rejoin, ReplicationReport, Store,
-    StoreProgress, StoreReport, StoreReports,
+    StoreProgress, StoreReport, StoreReports, Unconfirmed,
 };
 pub use entry::{FenceEntry, LeaseEntry};
 pub use fence_times::FenceTimes;

@@ -48,6 +48,8 @@ fn route_to(plane: usize, counter: u64) -> RouteEntry {
         hold: None,
         gateways: Vec::new(),
         no_fallback: false,
+        both_planes_write: false,
+        confirmers: BTreeMap::new(),
     }
 }
 

@@ -45,9 +45,18 @@ pub struct StoreLoss {
     /// The path on the old plane's host at which they were saved.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub saved: Option<String>,
+    /// Whether `bound` holds only for the writes that gateways have confirmed, because the last copy of the files has
+    /// not arrived. Since ruleset 15.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub lacks_last_copy: bool,
 }
 
 impl DataLoss {
+    /// Returns whether nothing at all is lost, not even the writes of jobs.
+    pub fn is_nothing(&self) -> bool {
+        self.is_within(MaxLoss::None) && self.stores.values().all(|it| !it.lacks_last_copy)
+    }
+
     /// Returns whether each store is certain to lose at most its `max_loss`.
     pub(crate) fn is_allowed(&self, settings: &Database) -> bool {
         settings.stores().all(|(name, store)| {

@@ -187,6 +187,12 @@ impl Database {
         stores.prepare_start().await.map_err(|error| error.0)
     }
 
+    /// Waits until a response that the application has given at `answered_at` may reach its user.
+    pub(super) async fn confirm(&self, answered_at: Instant) -> Result<(), String> {
+        let stores = self.stores.as_ref().ok_or("agent.toml has no files in this group")?;
+        stores.confirm(answered_at).await.map_err(|error| error.0)
+    }
+
     pub(super) async fn await_last_copies(&self) {
         if let Some(stores) = &self.stores {
             stores.await_last_copies().await;

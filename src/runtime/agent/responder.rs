@@ -12,6 +12,8 @@ use biplane_io::telemetry::Metrics;
 use biplane_io::telemetry::names::{AGENT_ACTING, AGENT_CHECK_FAILING, AGENT_DATABASE_ROLE};
 use biplane_kernel::lease::{Agent, Phase};
 use biplane_model::{DatabaseRole, GroupName, HolderName, PlaneName, whole_ms};
+use futures_util::future::BoxFuture;
+use tokio::time::Instant;
 
 use super::database::{Databases, answer_peer};
 use super::disk::DiskWatch;
@@ -171,6 +173,20 @@ impl AgentStatusSource for AgentResponder {
             kernel_gate::observe(gate);
         }
         metrics.render()
+    }
+
+    fn confirm(
+        &self,
+        group: &GroupName,
+        answered_at: Instant,
+    ) -> BoxFuture<'static, Result<(), String>> {
+        let acts = locked(&self.machine)
+            .phases()
+            .any(|(name, phase)| name == group && matches!(phase, Phase::Acting { .. }));
+        let database = locked(&self.held).databases.get(group).cloned().filter(|_| acts);
+        Box::pin(async move {
+            database.ok_or("it does not run the group now")?.confirm(answered_at).await
+        })
     }
 
     fn peer(&self, request: &Signed) -> Option<Signed> {

@@ -4,8 +4,9 @@
 //! - A planned switchover, a drill or a rollback loses no acknowledged write, and a failover loses
 //!   at most `max_loss`, unless an operator has accepted more.
 //! - The bound that a switchover records is not below its real loss.
-//! - An application runs on one plane at a time, and its files keep their own `max_loss`.
-//! - A server discards a fork only with an operator's permission, or with `rejoin = "auto"`.
+//! - An application runs on one plane at a time, and its files keep their own `max_loss`. A planned
+//!   switchover also brings the files that no gateway has confirmed.
+//! - A server discards acknowledged writes only with an operator's permission, or with `rejoin = "auto"`.
 //! - With `on_loss = "peer"`, the primary is not stopped while only the controllers are away or an
 //!   agent hands over.
 
@@ -20,7 +21,7 @@ use biplane_kernel::switchover::{AcceptedLoss, Switchover};
 use biplane_model::{Epoch, MaxLoss};
 
 use super::{Book, Committed, Finding, Oracle};
-use crate::database::Observation;
+use crate::database::{Discarded, Observation};
 use crate::queue::Micros;
 
 const MILLION: u64 = 1_000_000;
@@ -144,6 +145,15 @@ impl Oracle for Databases {
                     "the files of epoch {epoch} lack {lost} µs of writes, which no switchover may lose"
                 ))
             }
+            Observation::FilesLeft { plane, epoch }
+                if *plane != self.primary.0
+                    && self
+                        .moves
+                        .get(epoch)
+                        .is_some_and(|it| it.graceful() && it.handover.accepted_loss.is_none()) =>
+            {
+                Err(format!("the planned switchover of epoch {epoch} has left files behind"))
+            }
             Observation::Promoted { plane, epoch, lost } => {
                 lost.map_or(Ok(()), |lost| self.check_loss(*epoch, lost))?;
                 self.primary = (*plane, Some(*epoch));
@@ -156,7 +166,7 @@ impl Oracle for Databases {
                     "the primary of epoch {epoch} is stopped, although its standby answers"
                 ))
             }
-            Observation::Discarded { fork }
+            Observation::Discarded(Discarded { fork, was_acknowledged: true })
                 if !self.allowed.contains(fork)
                     && settings.is_none_or(|it| it.rejoin != Rejoin::Auto) =>
             {
@@ -186,7 +196,9 @@ mod tests {
     #[test]
     fn permission_covers_only_its_own_fork() {
         let mut oracle = Databases { allowed: ["1-5".to_owned()].into(), ..Databases::default() };
-        let discarded = |fork: &str| Observation::Discarded { fork: fork.to_owned() };
+        let discarded = |fork: &str| {
+            Observation::Discarded(Discarded { fork: fork.to_owned(), was_acknowledged: true })
+        };
         assert_eq!(oracle.database(&discarded("1-5")), Ok(()));
         assert!(oracle.database(&discarded("2-9")).is_err());
     }

@@ -21,6 +21,8 @@ const SERVERS: &[Step] = &[
 const AGENTS: &[Step] = &[
     Do("start_empty_cluster"),
     Until("biplane config show"),
+    // Only with a time can a failover lose a row, which the guide then gets back.
+    Replace("[databases.orders]", "[databases.orders]\nmax_loss = '10s'"),
     InputOf("biplane config apply", "bash -e"),
     InputOf("controllers =", "cat > east/etc/biplane/agent.toml"),
     Do("copy_files"),

@@ -25,6 +25,8 @@ const SET_UP: &[Step] = &[
     InputOf("CREATE ROLE", "on east"),
     Do("on east 'cat /etc/biplane/orders.password' | put west /etc/biplane/orders.password"),
     InputOf("start.conf", "on_both"),
+    // Only with a time can a failover lose a row, which the guide then gets back.
+    Replace("[databases.orders]", "[databases.orders]\nmax_loss = '10s'"),
     InputOf("biplane config apply", "bash -e"),
     Run("biplane token create"),
     InputOf("controllers =", "install_agent_files"),

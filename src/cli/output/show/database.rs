@@ -78,8 +78,10 @@ pub(super) fn summary(database: &DatabaseSummary) -> String {
                 &item(&format!("{by} has begun a maintenance, which lasts until {}", order.until));
         }
     }
+    if database.guarantee.is_some() && !stores.is_empty() {
+        return text + &String::from_iter(stores.iter().map(|it| item(&it.promise())));
+    }
     text + &item(&match database.guarantee {
-        Some(_) if stores.len() > 1 => "a failover loses at most the max_loss of each".to_owned(),
         Some(MaxLoss::None) => "a failover loses no acknowledged write".to_owned(),
         Some(limit) => format!("a failover loses at most the writes of the last {limit}"),
         None => format!("NO GUARANTEE: {}", database.no_guarantee.as_deref().unwrap_or_default()),
@@ -140,8 +142,8 @@ pub(crate) fn loss(data: &DataLoss) -> String {
         None => "an amount without a known bound".to_owned(),
     };
     if !data.stores.is_empty() {
-        let is_whole = data.is_within(MaxLoss::None)
-            && data.stores.values().all(|it| it.lost.unwrap_or(0) == 0);
+        let is_whole =
+            data.is_nothing() && data.stores.values().all(|it| it.lost.unwrap_or(0) == 0);
         let each = data.stores.iter().map(|(name, it)| format!("of {name}, {}", store_loss(it)));
         return if is_whole { before } else { Vec::from_iter(each).join("; ") };
     }
@@ -149,6 +151,11 @@ pub(crate) fn loss(data: &DataLoss) -> String {
     match data.transactions {
         None => before,
         Some(0) => "nothing: the old primary had no transaction that the new one lacks".to_owned(),
+        count if data.bound == Some(MaxLoss::None) => format!(
+            "{before}; the old primary also had {} that it had not acknowledged{}",
+            transactions(count),
+            saved.unwrap_or_default()
+        ),
         count => format!(
             "exactly {} that only the old primary had{}",
             transactions(count),
@@ -172,6 +179,9 @@ fn store_loss(store: &StoreLoss) -> String {
             )
         }
     };
+    if store.lacks_last_copy {
+        return format!("no write that a gateway had confirmed{exact}");
+    }
     loss(&bounded) + &exact
 }
 

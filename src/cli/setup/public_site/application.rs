@@ -99,18 +99,15 @@ impl Application {
         let policy = format!("preferred_plane = \"{first_plane}\"\nmode = \"auto\"");
         let (web, db) = (endpoints(self.port.unwrap_or(8080)), endpoints(5432));
         if self.moves_as_one() {
-            let store = |name, engine, endpoints: &str, max_loss| {
+            let store = |name, engine, endpoints: &str| {
                 format!(
-                    "\n[databases.{name}]\nengine = \"{engine}\"\ngroup = \"app\"\nendpoints = {endpoints}\nmax_loss = \"{max_loss}\"\n"
+                    "\n[databases.{name}]\nengine = \"{engine}\"\ngroup = \"app\"\nendpoints = {endpoints}\n"
                 )
             };
-            let database = if self.has_database() {
-                store("db", "postgresql", &db, "10s")
-            } else {
-                String::new()
-            };
+            let database =
+                if self.has_database() { store("db", "postgresql", &db) } else { String::new() };
             let files = if self.has_files() {
-                store("files", "files", &endpoints(7471), "1m")
+                store("files", "files", &endpoints(7471))
             } else {
                 String::new()
             };
@@ -139,6 +136,7 @@ upstream = {web}
             );
             (check, r#"["web"]"#, "")
         };
+        let unless_known = if self.is_example() { "" } else { "# " };
         format!(
             r#"# The application runs on both planes at once, so it may keep nothing on its disk.
 [services.web]
@@ -153,11 +151,12 @@ services = {services}
 max_errors = 5
 # Requests wait at the gateways during a planned move of the database.
 needs = ["db"]
+# Gateways try the other plane with a write only if the application keeps nothing on its disk.
+{unless_known}both_planes_write = true
 {public}
 [databases.db]
 engine = "postgresql"
 endpoints = {db}
-max_loss = "10s"
 
 [groups.db]
 {policy}

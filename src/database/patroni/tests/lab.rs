@@ -132,6 +132,7 @@ impl Site {
         let login = Login { user: "postgres".into(), password, tls: tls.clone() };
         let start = format!("cd {}; {}", directory.display(), start_script(&hosts[0]));
         let settings = PatroniSettings {
+            disposable: Vec::new(),
             api: hosts
                 .iter()
                 .map(|it| biplane_model::Url::parse(&format!("{scheme}://{it}:18008")).unwrap())

@@ -125,8 +125,6 @@ async fn settings_that_break_a_promise_are_found_and_a_failover_overcomes_them()
     let Lab { east, west, .. } = &Lab::new(Style::Plain).await;
     west.follow().await;
     assert_eq!(reviewed(east, Severity::Error).await + &reviewed(west, Severity::Error).await, "");
-    east.sql("CREATE UNLOGGED TABLE public.sessions (n int)").await;
-    assert!(reviewed(east, Severity::Warning).await.contains("empties: public.sessions"));
 
     east.engine.set_synchronous(true).await.unwrap();
     set(east, &[("synchronous_commit", "local")]);
@@ -149,6 +147,61 @@ async fn settings_that_break_a_promise_are_found_and_a_failover_overcomes_them()
     west.engine.fence().await.unwrap();
     west.activate().await;
     assert_eq!(west.rows().await, 1);
+}
+
+#[tokio::test]
+#[ignore = "needs PostgreSQL"]
+async fn unlogged_rows_and_logical_slots_stay_behind_unless_they_are_disposable() {
+    let Lab { east, .. } = &Lab::new(Style::Plain).await;
+    set(east, &[("wal_level", "logical")]);
+    east.engine.deactivate().await.unwrap();
+    east.activate().await;
+    east.sql("CREATE DATABASE shop").await;
+    let (own, shop) =
+        (east.server().connect_local().await, east.server().enter_local("shop").await);
+    let sessions = [own.unwrap(), shop.unwrap()];
+    let in_both = async |sql: &str| {
+        for session in &sessions {
+            session.run(sql).await.unwrap();
+        }
+    };
+    in_both(r#"CREATE UNLOGGED TABLE public."My carts" (n serial PRIMARY KEY, note text)"#).await;
+    sessions[0]
+        .run(r#"INSERT INTO public."My carts" VALUES (1); DELETE FROM public."My carts""#)
+        .await
+        .unwrap();
+    assert_eq!(reviewed(east, Severity::StaysBehind).await, "", "empty tables lose nothing");
+
+    in_both(r#"INSERT INTO public."My carts" VALUES (2)"#).await;
+    east.sql("SELECT pg_create_logical_replication_slot('search', 'pgoutput')").await;
+    let found = reviewed(east, Severity::StaysBehind).await;
+    let expected = ["tables: public.My carts, those of the database shop\n", "behind: search\n"];
+    assert!(expected.iter().all(|it| found.contains(it)), "{found}");
+    assert_eq!(east.engine.left_behind().await.len(), 2);
+    let disposable = ["public.My carts", "shop", "search"].map(String::from).into();
+    assert_eq!(east.second_engine(|it| it.disposable = disposable).left_behind().await, []);
+}
+
+#[tokio::test]
+#[ignore = "needs PostgreSQL"]
+async fn slot_that_nears_the_agents_limit_on_wal_is_an_error_before_it_is_given_up() {
+    let Lab { east, .. } = &Lab::new(Style::Plain).await;
+    east.sql("SELECT pg_create_physical_replication_slot('backup', true)").await;
+    set(east, &[("wal_keep_size", "0"), ("max_slot_wal_keep_size", "64\tMB")]);
+    let errors = async || reviewed(east, Severity::Error).await;
+    let fill = async |segments| {
+        for _ in 0..segments {
+            east.insert(1).await;
+            east.sql("SELECT pg_switch_wal()").await;
+        }
+    };
+    assert!(!errors().await.contains("backup"));
+    fill(3).await;
+    eventually("the alarm", async || errors().await.contains("passed it: backup")).await;
+    assert!(!errors().await.contains("backup (given up)"));
+    fill(3).await;
+    east.sql("CHECKPOINT").await;
+    assert!(errors().await.contains("backup (given up)"));
 }
 
 #[tokio::test]

@@ -91,6 +91,7 @@ impl Site {
         fs::set_permissions(home.join("the data"), fs::Permissions::from_mode(0o700)).unwrap();
         let separate = style == Style::SeparateWithTls;
         let settings = PostgresqlSettings {
+            disposable: Vec::new(),
             login: Login {
                 user: "biplane".into(),
                 password: Some(root.join("password")),

@@ -1,7 +1,9 @@
 //! The conditions for alarms about databases: a fork, a server whose state cannot be read, an
 //! agent's concern, and the lack of a guarantee for a failover.
 
-use biplane_model::{ConcernKind, DatabaseRole, EngineKind, GroupName, Reason, WallTime, reasons};
+use biplane_model::{
+    Concern, ConcernKind, DatabaseRole, EngineKind, GroupName, Reason, WallTime, reasons,
+};
 
 use super::conditions::Conditions;
 use crate::controller::view::database::DatabaseView;
@@ -32,7 +34,7 @@ fn conditions_of(group: &GroupName, database: &DatabaseView<'_>, all: &mut Condi
         condition.plane = Option::<&_>::cloned(plane);
     };
     for plane in [primary, standby] {
-        if let Some(text) = database.fork(plane) {
+        if let Some(text) = database.fork(plane).filter(|_| !database.rejoins_by_itself(plane)) {
             add(format!("{FORK_OF}{name} on {plane}"), Some(plane), text);
         }
     }
@@ -51,7 +53,7 @@ fn conditions_of(group: &GroupName, database: &DatabaseView<'_>, all: &mut Condi
         return;
     }
     let mut last = None;
-    for (plane, kind, text) in database.concerns() {
+    for (plane, &Concern { kind, .. }, text) in database.concerns() {
         let alarms = matches!(kind, ConcernKind::Error | ConcernKind::Backup);
         if alarms && last.replace((plane, kind)) != Some((plane, kind)) {
             add(format!("{} of {name} on {plane}", kind.as_str()), Some(plane), text);
@@ -65,7 +67,7 @@ fn conditions_of(group: &GroupName, database: &DatabaseView<'_>, all: &mut Condi
     }
     match database.guarantee() {
         Err(found) if !adopted => add(name.to_string(), None, found.why),
-        Err(found) if database.fork(standby).is_none() => {
+        Err(found) if database.fork(standby).is_none() || database.rejoins_by_itself(standby) => {
             add(name.to_string(), None, reasons::data_no_guarantee(name, &found.why, group));
         }
         Ok(_) | Err(_) => {}

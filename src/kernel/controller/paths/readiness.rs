@@ -20,7 +20,7 @@ use super::survey::{Survey, Target, texts};
 use super::wiring::names_plane;
 use crate::controller::lease::contacts::HolderLiveness;
 use crate::controller::limits;
-use crate::controller::view::database::{DatabaseView, NoGuarantee};
+use crate::controller::view::database::{DatabaseView, NoGuarantee, StoreSummary};
 use crate::lease::RegistrationState;
 use crate::ledger::{AlarmKind, Evidence, Group, Mode};
 use crate::policy::Hold;
@@ -507,17 +507,18 @@ impl<'a> Inspector<'a> {
             role(standby),
             lag.as_deref().unwrap_or("unknown")
         );
-        let concerns = database.concerns().filter_map(|(plane, kind, text)| match kind {
-            // The lack of a guarantee names it.
-            ConcernKind::Loss => None,
-            ConcernKind::Error if plane == standby => {
-                Some(Finding::no(Database, text, "").quiet_if(true))
-            }
-            // A fault of the primary is no reason against leaving it.
-            ConcernKind::Error | ConcernKind::Backup | ConcernKind::Warning => {
-                Some(Finding::note(Database, text))
-            }
-        });
+        let concerns =
+            database.concerns().filter_map(|(plane, concern, text)| match concern.kind {
+                // The lack of a guarantee names it.
+                ConcernKind::Loss => None,
+                ConcernKind::Error if plane == standby || concern.stays_behind => {
+                    Some(Finding::no(Database, text, "").quiet_if(true))
+                }
+                // Any other fault of the primary is no reason against leaving it.
+                ConcernKind::Error | ConcernKind::Backup | ConcernKind::Warning => {
+                    Some(Finding::note(Database, text))
+                }
+            });
         let limit = match database.guarantee() {
             Ok(MaxLoss::None) => "a failover loses no acknowledged write".to_owned(),
             Ok(limit) => format!("a failover loses at most the writes of the last {limit}"),
@@ -529,17 +530,12 @@ impl<'a> Inspector<'a> {
                     .collect();
             }
         };
-        let passed = [Finding::ok(Database, roles), Finding::ok(Database, limit)];
-        let others = database.settings.others.iter().map(|(name, it)| {
-            Finding::ok(
-                Database,
-                format!(
-                    "of {name}, a failover loses at most the writes of the last {}",
-                    it.max_loss
-                ),
-            )
-        });
-        passed.into_iter().chain(others).chain(concerns).collect()
+        let mut promises = Vec::from_iter(database.stores().iter().map(StoreSummary::promise));
+        if promises.is_empty() {
+            promises.push(limit);
+        }
+        let passed = [roles].into_iter().chain(promises).map(|it| Finding::ok(Database, it));
+        passed.chain(concerns).collect()
     }
 
     /// Returns a finding if a gateway or driver would not learn of a new route or not follow it.

@@ -120,7 +120,7 @@ fn advice_on_holds(holds: &[Hold]) -> &'static str {
          --forced --to PLANE --accept-loss any"
     } else if holds.iter().any(|hold| matches!(hold, Hold::TargetLacksData(_))) {
         "wait until the standby has caught up; `biplane status` shows it. To switch anyway and lose the missing \
-         writes: --forced --to PLANE --accept-loss any"
+         writes: --forced --to PLANE --accept-loss any. If the active host is lost, switch it off and add --host-is-off"
     } else if holds.contains(&Hold::InFlight) {
         "`biplane status` names the switchover; `biplane explain` with its id shows its progress"
     } else {

@@ -4,7 +4,7 @@
 use std::sync::Arc;
 
 use biplane_model::mutants::{self, Mutant};
-use biplane_model::{Field, MaxLoss, Moment, QuestionId, Reason, reasons};
+use biplane_model::{Field, Moment, QuestionId, Reason, reasons};
 
 use super::hooks::{CatchUp, RunningHooks, owes_undo};
 use super::precheck::{Precheck, Prechecks};
@@ -275,8 +275,7 @@ impl Driver<'_> {
         let Some(why) = ledger.against_promotion(switchover) else {
             // An agent that has confirmed its stop soon reports the final position, and the standby
             // may reach it. A short wait then loses nothing.
-            let lossless =
-                ledger.data_loss(group, to).is_some_and(|it| it.is_within(MaxLoss::None));
+            let lossless = ledger.data_loss(group, to).is_some_and(|it| it.is_nothing());
             let is_coming = ledger.last_copy_is_coming(group, to);
             let due =
                 since + if is_coming { settings.all_within() } else { limits::FINAL_POSITION_WAIT };

@@ -6,7 +6,7 @@ use std::time::Duration;
 
 use biplane_model::{
     Concern, ConcernKind, DatabaseRole, DatabaseState, EngineKind, Field, Fork, GroupName, MaxLoss,
-    PlaneName, Reason, ServiceName, WallTime, reasons,
+    PlaneName, Reason, ServiceName, WallTime, lag_in_words, reasons,
 };
 use serde::{Deserialize, Serialize};
 
@@ -136,6 +136,25 @@ pub struct ServerSummary {
     pub concerns: Vec<Concern>,
 }
 
+impl StoreSummary {
+    /// Says what a failover loses of this store, while its group has a guarantee.
+    pub fn promise(&self) -> String {
+        let name = &self.name;
+        match self.max_loss {
+            MaxLoss::None if self.engine == EngineKind::Files => {
+                let lag = self.lag_ms.map(|it| format!(", now {}", lag_in_words(it.into())));
+                format!(
+                    "of {name}, a failover loses no write that a gateway in `http` mode has confirmed. Jobs, \
+                     WebSockets, SSH and reads that write lose the standby's lag{}",
+                    lag.unwrap_or_default()
+                )
+            }
+            MaxLoss::None => format!("of {name}, a failover loses no acknowledged write"),
+            limit => format!("of {name}, a failover loses at most the writes of the last {limit}"),
+        }
+    }
+}
+
 impl DatabaseSummary {
     /// Returns the server that has transactions which the primary lacks, with its plane and fork.
     pub fn forked(&self) -> Option<(&PlaneName, &ServerSummary, &Fork)> {
@@ -156,6 +175,7 @@ impl Field for DataLoss {
             bound if self.stores.values().any(|it| it.bound != bound) => {
                 reasons::several(&Vec::from_iter(self.stores.iter().map(of_store)))
             }
+            Some(MaxLoss::None) if !self.is_nothing() => reasons::data_loss_only_unconfirmed(),
             Some(MaxLoss::None) => reasons::data_loss_none(),
             Some(bound) => reasons::data_loss_bounded(&bound, &self.estimate_ms),
             None => reasons::data_loss_unbounded(&self.estimate_ms),
@@ -216,11 +236,11 @@ impl<'a> DatabaseView<'a> {
     }
 
     /// Returns the concerns in both agents' recent reports, each with its plane and its description.
-    pub(crate) fn concerns(self) -> impl Iterator<Item = (&'a PlaneName, ConcernKind, Reason)> {
+    pub(crate) fn concerns(self) -> impl Iterator<Item = (&'a PlaneName, &'a Concern, Reason)> {
         [self.primary, self.standby].into_iter().flat_map(move |plane| {
             self.fresh(plane).into_iter().flat_map(|it| &it.concerns).map(move |it| {
                 let text = reasons::database_concern(&self.settings.name, plane, &it.to_string());
-                (plane, it.kind, text)
+                (plane, it, text)
             })
         })
     }
@@ -265,7 +285,7 @@ impl<'a> DatabaseView<'a> {
             let note = self.fresh(primary).and_then(|server| server.note.as_ref());
             return no(reasons::data_not_adopted(name, primary, &note), "");
         }
-        if let Some((.., why)) = self.concerns().find(|(_, kind, _)| *kind == ConcernKind::Loss) {
+        if let Some((.., why)) = self.concerns().find(|(_, it, _)| it.kind == ConcernKind::Loss) {
             return no(why, "");
         }
         let start = "run `systemctl start biplane-database-agent` there; if it runs, its log says what fails";
@@ -323,6 +343,12 @@ impl<'a> DatabaseView<'a> {
     fn may_discard(&self, server: &DatabaseState) -> bool {
         let allowed = |fork: &Fork| self.status.discard.as_ref() == Some(&fork.id);
         server.role == DatabaseRole::Forked && server.fork.as_ref().is_some_and(allowed)
+    }
+
+    /// Returns whether a plane's server is giving up a fork that holds no acknowledged write.
+    pub(crate) fn rejoins_by_itself(&self, plane: &PlaneName) -> bool {
+        self.status.unconfirmed.as_ref().is_some_and(|it| it.plane == *plane)
+            && self.status.server(plane).is_some_and(|it| self.may_discard(it))
     }
 
     /// Describes the fork of a plane's server with the next command, if that server is forked.

@@ -545,6 +545,8 @@ impl View {
                     .or_else(|| self.ledger.hold_for_stop(&settings.group)),
                 gateways: self.ledger.working_gateways(&settings.group),
                 no_fallback: group.no_fallback,
+                both_planes_write: group.both_planes_write,
+                confirmers: group.database.as_ref().map(|it| it.confirmers()).unwrap_or_default(),
             };
             table.routes.insert(name.clone(), entry);
         }

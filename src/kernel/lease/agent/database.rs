@@ -5,7 +5,7 @@ use std::collections::{BTreeSet, VecDeque};
 use std::time::Duration;
 
 use biplane_model::{
-    DatabaseRole, DatabaseState, Duty, EngineKind, Epoch, GroupName, LocalFacts, MaxLoss, Moment,
+    DatabaseRole, DatabaseState, Duty, EngineKind, Epoch, GroupName, LocalFacts, Moment,
 };
 use serde::{Deserialize, Serialize};
 
@@ -14,7 +14,7 @@ use super::first_bound::FirstBound;
 use super::held::AgentGroup;
 use super::reports::Reporter;
 use super::writes::Writes;
-use crate::lease::database::{DatabaseEntry, Guarantor, StoreReports};
+use crate::lease::database::{CommitMode, DatabaseEntry, Guarantor, StoreReports};
 use crate::lease::held_lease::Phase;
 
 /// Time between two readings of the server's state, and between two requests to the other agent.
@@ -74,7 +74,7 @@ pub(super) struct Server {
     commits_changed_at: Moment,
     /// Whether the primary may be waiting for the standby at each commit. It is remembered, so that
     /// the wait can be ended while the state cannot be read.
-    commits_wait: bool,
+    commits: CommitMode,
     /// Whether `asynchronous` runs. It does so beside the other hooks, because an application's start or stop may
     /// itself wait for a commit.
     #[serde(default)]
@@ -133,7 +133,7 @@ impl Server {
 
     /// Called when the group's entry in the lease table has changed.
     pub(super) fn on_new_entry(&mut self, database: &DatabaseEntry) {
-        let is_awaited = database.has_first_bound && database.max_loss == MaxLoss::None;
+        let is_awaited = database.has_first_bound && database.has_synchronous_store();
         self.quick_follows = if is_awaited { QUICK_FOLLOWS } else { 0 };
         self.followed = false;
         self.step_at = Moment::ZERO;
@@ -144,7 +144,8 @@ impl Server {
             HookKind::Synchronous | HookKind::Asynchronous => {
                 self.is_releasing &= hook != HookKind::Asynchronous;
                 self.commits_changed_at = now;
-                self.commits_wait = hook == HookKind::Synchronous || !succeeded;
+                let may_wait = hook == HookKind::Synchronous || !succeeded;
+                self.commits = if may_wait { CommitMode::Waiting } else { CommitMode::Alone };
                 self.step_at = if succeeded { now } else { now + STEP_RETRY };
             }
             HookKind::Follow => {
@@ -158,7 +159,9 @@ impl Server {
                 }
             }
             HookKind::Activate | HookKind::Deactivate | HookKind::Fence => {
-                self.commits_wait |= hook == HookKind::Activate && self.begins_synchronous();
+                if hook == HookKind::Activate && self.begins_synchronous() {
+                    self.commits = CommitMode::Waiting;
+                }
                 self.role_changed_at = now;
                 self.step_at = now;
             }
@@ -250,13 +253,18 @@ impl AgentGroup {
         server.note_unwritten(began);
         let acts = matches!(self.hold.phase(), Phase::Acting { .. });
         if acts && server.role(running) == Some(DatabaseRole::Primary) {
-            let synchronous = server.state.synchronous && server.knows_commit_mode(running);
-            if server.knows_commit_mode(running) {
-                server.commits_wait = synchronous;
-            }
-            let state = DatabaseState { synchronous, ..server.state.clone() };
+            let database = self.entry.as_ref().and_then(|entry| entry.database.as_ref());
+            let mode = database
+                .filter(|_| server.knows_commit_mode(running))
+                .map(|it| CommitMode::of(it, &server.state, &server.stores));
+            server.commits = mode.unwrap_or(server.commits);
             let Some(guarantor) = &mut server.guarantor else { return };
-            guarantor.sample(began, &state, &server.stores);
+            guarantor.sample(
+                began,
+                &server.state,
+                &server.stores,
+                mode == Some(CommitMode::Waiting),
+            );
             // A copy of the standby may stream under its name, so the other agent's word comes first. And agents that
             // have never met would hide a closed port.
             let is_needed =
@@ -529,8 +537,8 @@ impl AgentGroup {
         let (Some(guarantor), Some(database)) = (&mut server.guarantor, &entry.database) else {
             return;
         };
-        let waits = server.commits_wait;
-        let wanted = guarantor.wants_synchronous(database.max_loss, entry.length, waits, now);
+        let waits = server.commits != CommitMode::Alone;
+        let wanted = guarantor.wants_synchronous(database, entry.length, server.commits, now);
         let (epoch, by) = (Some(epoch), now + SYNCHRONOUS_TIMEOUT);
         if waits && !wanted {
             guarantor.commits_may_not_wait();

@@ -1,6 +1,6 @@
 //! The part of the lease table that a database's agents follow.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
 use biplane_model::{Address, EngineKind, MaxLoss, PlaneName, Promotions, ServiceName, millis};
@@ -71,6 +71,23 @@ pub struct DatabaseEntry {
     /// An operator's question to a store of files, until it is answered. Since ruleset 15.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub files_order: Option<Box<FilesOrder>>,
+    /// The stores in which the last failover has left only writes that nobody was told are saved. Since ruleset 15.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub unconfirmed: Option<Unconfirmed>,
+}
+
+/// The stores of a former primary that has confirmed no write which the other plane lacks.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schemas", derive(schemars::JsonSchema))]
+pub struct Unconfirmed {
+    pub plane: PlaneName,
+    pub stores: BTreeSet<ServiceName>,
+}
+
+impl Unconfirmed {
+    pub fn includes(&self, plane: &PlaneName, store: &ServiceName) -> bool {
+        self.plane == *plane && self.stores.contains(store)
+    }
 }
 
 /// A bound on the loss that holds as long as a stopped primary has accepted no further write.
@@ -83,6 +100,12 @@ pub struct KeptBound {
 }
 
 impl DatabaseEntry {
+    /// Returns whether any store may lose nothing.
+    pub(crate) fn has_synchronous_store(&self) -> bool {
+        self.max_loss == MaxLoss::None
+            || self.others.values().any(|it| it.max_loss == MaxLoss::None)
+    }
+
     fn maintenance(&self) -> Option<&DatabaseOrder> {
         self.order.as_ref().filter(|order| order.kind == OrderKind::Maintenance)
     }

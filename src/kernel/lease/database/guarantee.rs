@@ -9,26 +9,34 @@
 //! Only a primary that is seen to write ahead of its standby withdraws the guarantee. One that cannot be
 //! read keeps it, and so stops in time.
 //!
-//! A group with several stores has one guarantee, which covers each store with its own limit.
+//! A group with several stores has one guarantee, which covers each store with its own limit. Files are
+//! synchronous while gateways' responses wait for a copy.
 
 use std::collections::{BTreeMap, VecDeque};
 use std::time::Duration;
 
 use biplane_model::mutants::{self, Mutant};
 use biplane_model::{
-    ConcernKind, DatabaseRole, DatabaseState, Epoch, MaxLoss, Moment, ServiceName, whole_ms,
+    ConcernKind, DatabaseRole, DatabaseState, EngineKind, Epoch, MaxLoss, Moment, ServiceName,
+    whole_ms,
 };
 use serde::{Deserialize, Serialize};
 
 use super::entry::DatabaseEntry;
 use super::report::{DatabaseReport, ReplicationReport};
-use super::stores::{Store, StoreProgress, StoreReports};
+use super::stores::{StoreProgress, StoreReport, StoreReports};
 use crate::lease::Terms;
 use crate::lease::limits::POSITIONS;
 
 /// The shortest time without a covered sample after which a guarantee is withdrawn. With a healthy
 /// standby, the newest covered sample is up to three polls and a round trip old.
 const TIMEOUT_MIN: Duration = Duration::from_millis(1_500);
+
+/// The same for synchronous files, whose copies take longer. One large upload holds up other users for this long.
+const FILES_TIMEOUT: Duration = Duration::from_secs(3);
+
+/// The limit for the writes to synchronous files that pass no gateway, such as those of jobs.
+const UNCONFIRMED_LOSS: Duration = Duration::from_mins(1);
 
 /// Time for which a new primary's commits wait for the old one. That has to start as a standby, which takes over a second.
 const FIRST_STANDBY_WITHIN: Duration = Duration::from_secs(3);
@@ -58,6 +66,38 @@ enum Guarantee {
     },
 }
 
+/// The stores of a primary that wait for the standby at each commit.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub(crate) enum CommitMode {
+    /// None does.
+    #[default]
+    Alone,
+    /// Exactly those that may lose nothing.
+    Waiting,
+    /// Others, as after a change of `max_loss` or a step that has failed in one store.
+    Mixed,
+}
+
+impl CommitMode {
+    pub(crate) fn of(
+        database: &DatabaseEntry,
+        first: &DatabaseState,
+        stores: &StoreReports,
+    ) -> Self {
+        let others = database.others.iter().map(|(name, store)| {
+            (store.max_loss, stores.get(name).is_some_and(|it| it.state.synchronous))
+        });
+        let mut all = [(database.max_loss, first.synchronous)].into_iter().chain(others);
+        if !all.clone().any(|(_, waits)| waits) {
+            return Self::Alone;
+        }
+        if all.all(|(limit, waits)| waits == (limit == MaxLoss::None)) {
+            return Self::Waiting;
+        }
+        Self::Mixed
+    }
+}
+
 /// The progress of one store's standby.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 struct Progress {
@@ -69,6 +109,8 @@ struct Progress {
     /// The standby's last position, and the time at which it was first seen there.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     standby: Option<Advance>,
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    is_files: bool,
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -78,7 +120,7 @@ struct Advance {
 }
 
 impl Progress {
-    fn sample(&mut self, at: Moment, state: &DatabaseState) {
+    fn sample(&mut self, at: Moment, state: &DatabaseState, synchronous: bool) {
         let Some(position) = state.position else { return };
         if self.history != state.history {
             self.history.clone_from(&state.history);
@@ -88,7 +130,7 @@ impl Progress {
         if self.pending.len() >= POSITIONS {
             self.pending = self.pending.iter().copied().step_by(2).collect();
         }
-        self.pending.push_back(Sample { at, position, synchronous: state.synchronous });
+        self.pending.push_back(Sample { at, position, synchronous });
     }
 
     fn compare(&mut self, standby: &DatabaseState, now: Moment) {
@@ -110,7 +152,19 @@ impl Progress {
 
     fn for_successor(&self) -> Self {
         let covered = self.covered.map(|sample| Sample { synchronous: false, ..sample });
-        Self { history: self.history.clone(), covered, ..Self::default() }
+        Self { history: self.history.clone(), covered, is_files: self.is_files, ..Self::default() }
+    }
+
+    fn forget_waiting(&mut self) {
+        self.pending.iter_mut().chain(&mut self.covered).for_each(|it| it.synchronous = false);
+    }
+
+    /// Returns the age of the newest covered sample at which the guarantee is withdrawn.
+    fn patience(&self, max_loss: MaxLoss, lease: Duration) -> Duration {
+        if self.is_files && max_loss == MaxLoss::None {
+            return FILES_TIMEOUT;
+        }
+        Guarantor::patience(max_loss, lease)
     }
 
     fn age(&self, now: Moment) -> Duration {
@@ -186,8 +240,8 @@ impl Guarantor {
     /// Creates the guarantee that a lease carries before its standby follows. Nothing is written before `now`.
     pub(crate) fn beginning(epoch: Epoch, database: &DatabaseEntry, now: Moment) -> Self {
         let mut first = Self::new(epoch);
-        first.adopt(&database.others);
-        first.began_synchronous = database.max_loss == MaxLoss::None;
+        first.adopt(database);
+        first.began_synchronous = database.has_synchronous_store();
         Self { guarantee: Guarantee::Given(database.max_loss), began: Some(now), ..first }
     }
 
@@ -258,6 +312,9 @@ impl Guarantor {
         };
         let ends = self.stores(limit).filter_map(|(limit, progress)| match limit {
             MaxLoss::AtMost(span) => Some(self.safe_until(progress)? + span),
+            MaxLoss::None if progress.is_files => {
+                Some(self.safe_until(progress)? + UNCONFIRMED_LOSS)
+            }
             MaxLoss::None => None,
         });
         ends.min().unwrap_or(Moment::NEVER)
@@ -275,23 +332,31 @@ impl Guarantor {
             .chain(self.others.values().map(|it| (it.max_loss, &it.progress)))
     }
 
-    /// Records the state of the primary, which was read after `at`.
-    pub(crate) fn sample(&mut self, at: Moment, state: &DatabaseState, stores: &StoreReports) {
+    /// Records the state of the primary, which was read after `at`. `all_wait` is whether exactly those
+    /// stores wait for the standby that may lose nothing.
+    pub(crate) fn sample(
+        &mut self,
+        at: Moment,
+        state: &DatabaseState,
+        stores: &StoreReports,
+        all_wait: bool,
+    ) {
         self.primary_loses = state.concern(ConcernKind::Loss).is_some();
-        if state.position.is_some() && !state.synchronous {
+        if state.position.is_some() && !all_wait {
             self.commits_may_not_wait();
         }
-        self.first.sample(at, state);
+        self.first.sample(at, state, all_wait && state.synchronous);
         for (name, other) in &mut self.others {
-            stores.get(name).into_iter().for_each(|it| other.progress.sample(at, &it.state));
+            let Some(StoreReport { state, .. }) = stores.get(name) else { continue };
+            other.progress.sample(at, state, all_wait && state.synchronous);
         }
     }
 
     /// Records that the primary may acknowledge commits without the standby from now on.
     pub(crate) fn commits_may_not_wait(&mut self) {
         self.began_synchronous = false;
-        let Progress { pending, covered, .. } = &mut self.first;
-        pending.iter_mut().chain(covered).for_each(|it| it.synchronous = false);
+        self.first.forget_waiting();
+        self.others.values_mut().for_each(|it| it.progress.forget_waiting());
     }
 
     /// Records the position that the standby has confirmed to the primary itself, which the agents need not talk for.
@@ -324,7 +389,7 @@ impl Guarantor {
     /// Returns whether the standby is close enough for a new guarantee. The limit is below
     /// `patience`, so that a steady lag does not make the guarantee come and go.
     fn is_close(&self, max_loss: MaxLoss, lease: Duration, now: Moment) -> bool {
-        self.stores(max_loss).all(|(limit, it)| it.age(now) <= Self::patience(limit, lease) * 2 / 3)
+        self.stores(max_loss).all(|(limit, it)| it.age(now) <= it.patience(limit, lease) * 2 / 3)
     }
 
     pub(crate) fn keeps_up(&self, max_loss: MaxLoss, lease: Duration, now: Moment) -> bool {
@@ -333,9 +398,7 @@ impl Guarantor {
             && self.began.is_some_and(|at| now.since(at) < FIRST_STANDBY_WITHIN);
         self.stores(max_loss).all(|(limit, it)| {
             (is_new && limit == MaxLoss::None)
-                || self
-                    .safe_until(it)
-                    .is_some_and(|at| now.since(at) < Self::patience(limit, lease))
+                || self.safe_until(it).is_some_and(|at| now.since(at) < it.patience(limit, lease))
         })
     }
 
@@ -346,24 +409,27 @@ impl Guarantor {
 
     /// Adopts the further stores of the cluster file, unless a guarantee binds that was given for others.
     /// Returns whether it has them.
-    fn adopt(&mut self, others: &BTreeMap<ServiceName, Store>) -> bool {
-        let wanted = others.iter().map(|(name, it)| (name, it.max_loss));
-        if self
-            .others
-            .iter()
-            .map(|(name, it)| (name, it.max_loss))
-            .eq(others.iter().map(|(name, it)| (name, it.max_loss)))
-        {
+    fn adopt(&mut self, database: &DatabaseEntry) -> bool {
+        self.first.is_files = database.engine == EngineKind::Files;
+        let known = self.others.iter().map(|(name, it)| (name, it.max_loss));
+        if known.eq(database.others.iter().map(|(name, it)| (name, it.max_loss))) {
             return true;
         }
-        if self.binding().is_none() {
-            let mut known = std::mem::take(&mut self.others);
-            for (name, max_loss) in wanted {
-                let progress = known.remove(name).map(|it| it.progress).unwrap_or_default();
-                self.others.insert(name.clone(), OtherStore { max_loss, progress });
-            }
+        if self.binding().is_some() {
+            return false;
         }
-        self.binding().is_none()
+        let mut known = std::mem::take(&mut self.others);
+        for (name, store) in &database.others {
+            let mut progress = known.remove(name).map(|it| it.progress).unwrap_or_default();
+            progress.is_files = store.engine == EngineKind::Files;
+            self.others.insert(name.clone(), OtherStore { max_loss: store.max_loss, progress });
+        }
+        true
+    }
+
+    /// Returns the progress of the stores that may lose nothing. `first` is the limit of the first store.
+    fn synchronous_stores(&self, first: MaxLoss) -> impl Iterator<Item = &Progress> {
+        self.stores(first).filter(|(limit, _)| *limit == MaxLoss::None).map(|(_, it)| it)
     }
 
     /// Gives or withdraws the guarantee of a running primary. `seq` is that of the last report.
@@ -376,10 +442,10 @@ impl Guarantor {
         now: Moment,
     ) {
         let max_loss = database.max_loss;
-        let waits = self.first.covered.map_or(self.began_synchronous, |it| it.synchronous);
-        let possible = self.adopt(&database.others)
-            && (max_loss != MaxLoss::None || waits)
-            && !self.is_partial();
+        let has_stores = self.adopt(database);
+        let waits = |it: &Progress| it.covered.map_or(self.began_synchronous, |it| it.synchronous);
+        let possible =
+            has_stores && self.synchronous_stores(max_loss).all(waits) && !self.is_partial();
         if let Guarantee::Given(limit) = self.guarantee {
             if limit != max_loss || !possible || !self.keeps_up(limit, lease, now) {
                 self.withdraw(seq);
@@ -416,20 +482,27 @@ impl Guarantor {
         }
     }
 
-    /// Returns whether the primary should wait for the standby at each commit. `waits` is whether
-    /// it does now.
+    /// Returns whether the stores that may lose nothing should wait for the standby at each commit.
     pub(crate) fn wants_synchronous(
         &self,
-        max_loss: MaxLoss,
+        database: &DatabaseEntry,
         lease: Duration,
-        waits: bool,
+        mode: CommitMode,
         now: Moment,
     ) -> bool {
-        if waits && self.binding() == Some(MaxLoss::None) {
+        let is_relied_on =
+            self.binding().is_some_and(|it| self.synchronous_stores(it).next().is_some());
+        if mode != CommitMode::Alone && is_relied_on {
             return true;
         }
-        let keeps_up = waits && self.first.covered.is_some() && self.keeps_up(max_loss, lease, now);
-        max_loss == MaxLoss::None && (keeps_up || self.is_close(max_loss, lease, now))
+        // All are released, and the right ones then begin anew.
+        if mode == CommitMode::Mixed || !database.has_synchronous_store() {
+            return false;
+        }
+        let keeps_up = mode == CommitMode::Waiting
+            && self.first.covered.is_some()
+            && self.keeps_up(database.max_loss, lease, now);
+        keeps_up || self.is_close(database.max_loss, lease, now)
     }
 
     pub(crate) fn report(&self, now: Moment) -> ReplicationReport {
@@ -464,7 +537,7 @@ mod tests {
         let mut guarantor = Guarantor::new(Epoch { generation: 1, counter: 1 });
         for position in 0..3 * POSITIONS as u64 {
             let state = DatabaseState { position: Some(position), ..DatabaseState::default() };
-            guarantor.sample(Moment::from_micros(position), &state, &StoreReports::new());
+            guarantor.sample(Moment::from_micros(position), &state, &StoreReports::new(), false);
             assert!(guarantor.first.pending.len() <= POSITIONS);
         }
     }
@@ -477,6 +550,7 @@ mod tests {
             Moment::ZERO,
             &DatabaseState { concerns, ..DatabaseState::default() },
             &StoreReports::new(),
+            false,
         );
         assert!(guarantor.report(Moment::ZERO).is_partial);
     }

@@ -23,8 +23,8 @@ mod report;
 mod settings;
 mod stores;
 
-pub use entry::{DatabaseEntry, KeptBound};
-pub(crate) use guarantee::Guarantor;
+pub use entry::{DatabaseEntry, KeptBound, Unconfirmed};
+pub(crate) use guarantee::{CommitMode, Guarantor};
 pub use order::{DatabaseOrder, FilesOrder, FilesQuestion, FilesReply, OrderKind, OrderWish};
 pub use peer::{PeerReply, PeerRequest};
 pub use report::{DatabaseReport, ReplicationReport};

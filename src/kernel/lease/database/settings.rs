@@ -51,6 +51,14 @@ impl Database {
         [(&self.name, Store::of(self))].into_iter().chain(others)
     }
 
+    /// Returns the agents that gateways ask before they confirm a write. There are none unless files may lose nothing.
+    pub(crate) fn confirmers(&self) -> BTreeMap<PlaneName, Address> {
+        if self.stores().any(|(_, it)| it.needs_gateways()) {
+            return self.agents.clone();
+        }
+        BTreeMap::new()
+    }
+
     /// Returns the time that a switchover waits for the standbys of all stores.
     pub fn all_within(&self) -> Duration {
         self.others.values().map(|it| it.within).fold(self.within, Duration::max)

@@ -19,7 +19,7 @@ pub struct Store {
     pub engine: EngineKind,
     /// Its address on each plane, as the other plane reaches it.
     pub endpoints: BTreeMap<PlaneName, Address>,
-    /// The most that a failover may lose of it. Never `none`.
+    /// The most that a failover may lose of it.
     pub max_loss: MaxLoss,
     pub rejoin: Rejoin,
     /// The time that a switchover waits for its standby.
@@ -66,6 +66,11 @@ impl Store {
     pub fn of(database: &super::Database) -> Self {
         let super::Database { engine, endpoints, max_loss, rejoin, within, .. } = database.clone();
         Self { engine, endpoints, max_loss, rejoin, within }
+    }
+
+    /// Returns whether it loses nothing only because gateways hold their responses until the standby has a copy.
+    pub fn needs_gateways(&self) -> bool {
+        self.engine == EngineKind::Files && self.max_loss == MaxLoss::None
     }
 }
 

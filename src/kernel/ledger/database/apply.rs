@@ -16,7 +16,7 @@ use super::state::{DatabaseKey, DatabaseStatus, Logged};
 use crate::lease::limits::MARKS;
 use crate::lease::{
     DatabaseReport, Fence, GroupLease, Holder, RegisteredHolder, RegistrationState, Rejoin,
-    ReplicationReport, Run, StoreReports, TenureError,
+    ReplicationReport, Run, StoreReports, TenureError, Unconfirmed,
 };
 use crate::ledger::author::shortened;
 use crate::ledger::state::{Entry, Ledger};
@@ -120,6 +120,7 @@ pub(crate) fn lease_began(
     group: &GroupName,
     plane: &PlaneName,
     fence: Option<&Fence>,
+    unconfirmed: Option<Unconfirmed>,
 ) {
     if ledger.database(group).is_some() {
         let first_bound = fence.and_then(|it| ledger.new_first_bound(group, plane, it));
@@ -148,6 +149,9 @@ pub(crate) fn lease_began(
             }
             status.unstarted = before_start;
             status.claim = None;
+            if fence.is_none_or(|it| it.plane != *plane || it.restored.is_some()) {
+                status.unconfirmed = unconfirmed;
+            }
             if keeps {
                 status.keep_for_lease(plane);
             } else {
@@ -187,6 +191,7 @@ pub(crate) fn report(
     }
     report.keeps_first_bound &= ledger.has(Ruleset::V15);
     report.can_begin_synchronous &= ledger.has(Ruleset::V15);
+    report.state.concerns.iter_mut().for_each(|it| it.stays_behind &= ledger.has(Ruleset::V15));
     report.state = report.state.bounded();
     report.marks = report.marks.into_iter().take(MARKS).collect_set();
     for text in report.replication.iter_mut().map(|it| &mut it.history).chain([&mut report.key]) {
@@ -213,7 +218,9 @@ pub(crate) fn report(
             stores.get(name).map(|it| &it.state)
         };
         let Some(fork) = state.and_then(|it| it.fork.as_ref()) else { continue };
-        automatic |= store.rejoin == Rejoin::Auto && report.state.fork.as_ref() == Some(fork);
+        let may_discard =
+            store.rejoin == Rejoin::Auto || is_unconfirmed(ledger, &group, &report.plane, name);
+        automatic |= may_discard && report.state.fork.as_ref() == Some(fork);
         note_fork(ledger, entry, &group, &report.plane, (name, store.engine), fork);
     }
     let (at, wall) = (ledger.time, ledger.wall);
@@ -271,6 +278,8 @@ pub(crate) fn report(
         {
             status.discard = Some(fork.id.clone());
         }
+        let follows = report.state.role == DatabaseRole::Standby && report.state.streaming;
+        status.unconfirmed.take_if(|it| it.plane == report.plane && follows);
         let plane = report.plane.clone();
         reply.into_iter().for_each(|it| status.note_reply(&plane, *it, at));
         status.servers.insert(plane, Logged { report, holder: holder.clone(), at, wall, stores });
@@ -347,6 +356,16 @@ fn is_failing_over(ledger: &Ledger, group: &GroupName) -> bool {
             .is_some_and(|it| it.kind.by_ballots() && it.state == State::Prechecking)
 }
 
+fn is_unconfirmed(
+    ledger: &Ledger,
+    group: &GroupName,
+    plane: &PlaneName,
+    store: &ServiceName,
+) -> bool {
+    let unconfirmed = ledger.database(group).and_then(|(_, it)| it.unconfirmed.as_ref());
+    unconfirmed.is_some_and(|it| it.includes(plane, store))
+}
+
 /// Adds the exact loss to the switchover that last moved the database away from `plane`.
 fn note_fork(
     ledger: &mut Ledger,
@@ -367,6 +386,8 @@ fn note_fork(
     if transactions > 0 {
         let text = if engine == EngineKind::Files {
             reasons::store_files_set_aside(&id, &transactions, &plane, &fork.saved)
+        } else if is_unconfirmed(ledger, group, plane, store) {
+            reasons::database_transactions_unacknowledged(&id, &transactions, &plane, &fork.saved)
         } else {
             reasons::database_transactions_lost(&id, &transactions, &plane, &fork.saved)
         };

@@ -1,5 +1,6 @@
 //! Works out from the log what moving a database would lose. This module only reads the ledger.
 
+use std::collections::BTreeSet;
 use std::time::Duration;
 
 use biplane_model::mutants::{self, Mutant};
@@ -9,7 +10,9 @@ use biplane_model::{
 };
 
 use super::state::{DatabaseStatus, Logged};
-use crate::lease::{DatabaseReport, Fence, GroupLease, ReplicationReport, Store, StoreProgress};
+use crate::lease::{
+    DatabaseReport, Fence, GroupLease, ReplicationReport, Store, StoreProgress, Unconfirmed,
+};
 use crate::ledger::{Ledger, Ruleset};
 use crate::switchover::{AcceptedLoss, DataLoss, StoreLoss, Switchover};
 
@@ -33,13 +36,64 @@ impl Ledger {
         if settings.others.is_empty() && settings.engine != EngineKind::Files {
             return Some(all);
         }
-        for (name, Store { engine, .. }) in settings.stores() {
-            let bound =
-                self.loss_of_store(group, (*name != settings.name).then_some(name), to)?.bound;
+        for (name, Store { engine, max_loss, .. }) in settings.stores() {
+            let store = (*name != settings.name).then_some(name);
+            let mut bound = self.loss_of_store(group, store, to)?.bound;
+            let relies_on_gateways = engine == EngineKind::Files
+                && bound == Some(MaxLoss::None)
+                && !self.has_every_write(group, store, to);
+            // With a time in `max_loss`, gateways no longer wait, even before the agent has withdrawn "none".
+            if relies_on_gateways {
+                bound = Some(max_loss);
+            }
+            let lacks_last_copy = relies_on_gateways && max_loss == MaxLoss::None;
             all.bound = all.bound.zip(bound).map(|(worst, own)| worst.max(own));
-            all.stores.insert(name.clone(), StoreLoss { engine, bound, lost: None, saved: None });
+            all.stores.insert(
+                name.clone(),
+                StoreLoss { engine, bound, lost: None, saved: None, lacks_last_copy },
+            );
         }
         Some(all)
+    }
+
+    /// Returns whether `to` is known to have every write of a further store, or without one, of the first. That
+    /// rests on no guarantee.
+    fn has_every_write(
+        &self,
+        group: &GroupName,
+        store: Option<&ServiceName>,
+        to: &PlaneName,
+    ) -> bool {
+        let Some(((_, status), lease)) = self.database(group).zip(self.tenure(group)) else {
+            return false;
+        };
+        let fence = lease.fence_standing().filter(|_| !is_partial(status));
+        fence.is_some_and(|fence| has_all(status, store, fence, to))
+            || !status.adopted
+            || had_last_lease(lease, to)
+    }
+
+    /// Returns the stores in which the fenced plane may have further writes than `to`, but has confirmed none of them.
+    pub(crate) fn unconfirmed_on_source(
+        &self,
+        group: &GroupName,
+        to: &PlaneName,
+    ) -> Option<Unconfirmed> {
+        let (settings, _) = self.database(group).filter(|_| self.has(Ruleset::V15))?;
+        let mut stores = BTreeSet::new();
+        for (name, Store { max_loss, .. }) in settings.stores() {
+            let store = (*name != settings.name).then_some(name);
+            if max_loss == MaxLoss::None
+                && self.loss_of_store(group, store, to)?.is_within(MaxLoss::None)
+                && !self.has_every_write(group, store, to)
+            {
+                stores.insert(name.clone());
+            }
+        }
+        if stores.is_empty() {
+            return None;
+        }
+        Some(Unconfirmed { plane: self.settings.other_plane(to)?.clone(), stores })
     }
 
     /// Returns the loss of a further store, or without one, that of the first.
@@ -53,9 +107,7 @@ impl Ledger {
         let lease = self.tenure(group)?;
 
         let is_partial = is_partial(status);
-        let fence = lease.fence_standing().filter(|_| !is_partial);
-        let proven = fence.is_some_and(|fence| has_all(status, store, fence, to));
-        if proven || !status.adopted || had_last_lease(lease, to) {
+        if self.has_every_write(group, store, to) {
             return Some(DataLoss { bound: Some(MaxLoss::None), ..DataLoss::default() });
         }
         let restored = lease.fence_standing().is_some_and(|fence| fence.restored.is_some());
@@ -200,7 +252,7 @@ impl Ledger {
                 _ if state.role != DatabaseRole::Standby => {
                     reasons::database_target_no_standby(name, to, &state.role)
                 }
-                Some(lag) if lag * 2 > whole_ms(store.max_loss.span()) => {
+                Some(lag) if lag > POLLING_LAG_MS && lag * 2 > whole_ms(store.max_loss.span()) => {
                     reasons::database_target_behind(name, to, &lag, &store.max_loss)
                 }
                 Some(_) => return None,
@@ -238,11 +290,8 @@ impl Ledger {
             return Some(reasons::data_primary_may_run(other));
         }
         let loss = self.data_loss(group, to)?;
-        let is_allowed = if switchover.graceful() {
-            loss.is_within(MaxLoss::None)
-        } else {
-            loss.is_allowed(settings)
-        };
+        let is_allowed =
+            if switchover.graceful() { loss.is_nothing() } else { loss.is_allowed(settings) };
         (!is_allowed && !loss.is_accepted(handover.accepted_loss)).then(|| describe(&loss, to))
     }
 
@@ -259,6 +308,10 @@ impl Ledger {
 
 /// Describes a loss that is too large, by the store that has the worst.
 fn describe(loss: &DataLoss, to: &PlaneName) -> Reason {
+    let unfinished = loss.stores.iter().find(|(_, it)| it.lacks_last_copy);
+    if let Some((name, _)) = unfinished.filter(|_| loss.is_within(MaxLoss::None)) {
+        return reasons::store_lacks_last_copy(name, to);
+    }
     let why = match loss.bound {
         Some(bound) => reasons::database_may_lose(&to, &bound),
         None => reasons::database_loss_unknown(&to),

@@ -18,7 +18,7 @@ use super::pause::Pause;
 use super::promotions::{UnreportedLease, UnstartedServer};
 use crate::lease::{
     Database, DatabaseEntry, DatabaseReport, Holder, Rejoin, ReplicationReport, StoreProgress,
-    StoreReports,
+    StoreReports, Unconfirmed,
 };
 use crate::ledger::Ledger;
 
@@ -94,6 +94,9 @@ pub struct DatabaseStatus {
     /// The last question to the group's files. Since ruleset 15.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub files: Option<Box<AskedFiles>>,
+    /// See [`DatabaseEntry::unconfirmed`]. It ends when that plane follows. Since ruleset 15.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub(crate) unconfirmed: Option<Unconfirmed>,
 }
 
 impl DatabaseStatus {
@@ -146,6 +149,7 @@ impl Ledger {
                 .and_then(|it| it.open_order())
                 .cloned()
                 .map(Box::new),
+            unconfirmed: status.unconfirmed.clone(),
         })
     }
 }

@@ -1,7 +1,7 @@
 //! Works out from the log whether a standby can take over, and whether a move can return from one
 //! that has not. This module only reads the ledger.
 
-use biplane_model::{ConcernKind, DatabaseRole, GroupName, MaxLoss, PlaneName, Reason, reasons};
+use biplane_model::{ConcernKind, DatabaseRole, GroupName, PlaneName, Reason, reasons};
 
 use super::loss::was_never_promoted;
 use crate::health::Verdict;
@@ -11,11 +11,17 @@ use crate::switchover::{State, Switchover};
 
 impl Ledger {
     /// Returns why a healthy primary must not be stopped for a move to `to`, although `to` may have
-    /// its data.
+    /// all that replication carries.
     pub fn against_takeover(&self, group: &GroupName, to: &PlaneName) -> Option<Reason> {
         let (settings, status) = self.database(group)?;
-        self.tenure(group)?.active().filter(|(active, _)| *active != to && status.adopted)?;
+        let (from, _) =
+            self.tenure(group)?.active().filter(|(active, _)| *active != to && status.adopted)?;
         let name = &settings.name;
+        let mut concerns = status.server(from).into_iter().flat_map(|it| &it.concerns);
+        if let Some(concern) = concerns.find(|it| it.stays_behind) {
+            let why = reasons::database_concern(name, from, &concern.to_string());
+            return Some(reasons::database_leaves_data_behind(&why));
+        }
         let why = match status.order.as_ref().map(|it| &it.order) {
             Some(order) if order.kind != OrderKind::Maintenance => {
                 reasons::database_order_pending(&order.kind.as_str(), name, &order.plane)
@@ -109,6 +115,6 @@ impl Ledger {
     /// Returns whether a returning switchover's source is not yet proven to have every write.
     pub(crate) fn return_is_unproven(&self, switchover: &Switchover) -> bool {
         let loss = || self.data_loss(&switchover.group, &switchover.from);
-        self.is_returning(switchover) && loss().is_some_and(|it| !it.is_within(MaxLoss::None))
+        self.is_returning(switchover) && loss().is_some_and(|it| !it.is_nothing())
     }
 }

@@ -340,6 +340,7 @@ pub(crate) fn open_plane(
     }
     let fenced = lease.fence_standing().map(|it| Fence { done: Some(proof), ..it.clone() });
     let silent = unconfirmed_agents(lease, proof);
+    let unconfirmed = ledger.unconfirmed_on_source(group, plane);
     change_lease(&mut ledger.leases, entry, group, |lease| {
         lease.fence_done(fence, proof)?;
         // This cannot fail, because the fence is complete and the epoch is new. The lease is never
@@ -348,7 +349,7 @@ pub(crate) fn open_plane(
     })?;
     ledger.routing.revise(entry.index);
     close_certifications(ledger, entry, group);
-    lease_began(ledger, entry, group, plane, fenced.as_ref());
+    lease_began(ledger, entry, group, plane, fenced.as_ref(), unconfirmed);
     let how = match proof {
         Proof::Waited => reasons::leases_expired(),
         Proof::Accounted => reasons::holders_accounted_for(),

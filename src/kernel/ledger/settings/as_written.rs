@@ -348,6 +348,7 @@ fn group(group: &Group) -> Value {
         gateways,
         public_name,
         no_fallback,
+        both_planes_write,
     } = group;
     let out_when = match out_when {
         OutWhen::AnyCritical => json!("any_critical"),
@@ -382,6 +383,7 @@ fn group(group: &Group) -> Value {
     put(&mut words, "needs", (!needs.is_empty()).then(|| json!(needs)));
     put(&mut words, "gateways", (!gateways.is_empty()).then(|| json!(gateways)));
     put(&mut words, "fallback", no_fallback.then(|| json!(false)));
+    put(&mut words, "both_planes_write", both_planes_write.then(|| json!(true)));
     put(&mut words, "public_name", public_name.as_ref().map(|it| json!(it.authority(true))));
     words
 }

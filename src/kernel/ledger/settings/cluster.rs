@@ -156,6 +156,9 @@ pub struct Group {
     /// Whether no request may reach the standby without a move (`fallback = false`). Since ruleset 14.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub no_fallback: bool,
+    /// Whether gateways may also try the standby with a request that may write. Since ruleset 15.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub both_planes_write: bool,
 }
 
 impl Group {

@@ -229,6 +229,7 @@ fields! {
         gateways: since(Ruleset::V14, !gateways.is_empty()),
         public_name: since(Ruleset::V14, public_name.is_some()),
         no_fallback: since(Ruleset::V14, *no_fallback),
+        both_planes_write: since(Ruleset::V15, *both_planes_write),
     }
     Policy {
         mode: mode.ruleset(),
@@ -311,11 +312,11 @@ fields! {
         engine: engine.ruleset(),
         endpoints: ORIGINAL,
         agents: ORIGINAL,
-        max_loss: max_loss.ruleset(),
+        max_loss: max_loss.ruleset().max(since(Ruleset::V15, *engine == EngineKind::Files && *max_loss == MaxLoss::None)),
         rejoin: rejoin.ruleset(),
         within: ORIGINAL,
         peer: ORIGINAL,
-        others: since(Ruleset::V14, !others.is_empty()),
+        others: since(Ruleset::V14, !others.is_empty()).max(since(Ruleset::V15, others.values().any(|it| it.max_loss == MaxLoss::None))),
     }
 
     ZoneSettings {

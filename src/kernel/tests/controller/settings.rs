@@ -142,6 +142,7 @@ fn shop(mode: Mode, web: ServiceName) -> Group {
         gateways: BTreeMap::new(),
         public_name: None,
         no_fallback: false,
+        both_planes_write: false,
     }
 }
 

@@ -39,6 +39,7 @@ pub(super) fn settings(services: &[&str]) -> Group {
         gateways: BTreeMap::new(),
         public_name: None,
         no_fallback: false,
+        both_planes_write: false,
     }
 }
 

@@ -37,6 +37,7 @@ catalogue! {
     store_has_no_files(group, store) = "{group} has no store {store} with engine = \"files\"";
     store_is_asked(by, action, name, plane, set, reason) = "{by} orders `files {action}` for {name}[ on {plane}][, set {set}][: {reason}]";
     store_is_busy(group, action) = "`biplane files {action}` is still at work for {group}: wait for its end";
+    store_lacks_last_copy(name, plane) = "{plane} has not received the last copy of {name}";
     store_loss(name, loss) = "of {name}, {loss}";
     store_not_reported(name, plane) = "the agent on {plane} does not report on {name}: add [databases.{name}] to its agent.toml, and restart it";
 }

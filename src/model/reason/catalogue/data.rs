@@ -41,6 +41,7 @@ catalogue! {
     data_loss_bounded(bound, estimate_ms) =
         "the move loses at most the writes of the last {bound}[, by the last known lag about {estimate_ms:span}]";
     data_loss_none() = "the move loses no acknowledged write";
+    data_loss_only_unconfirmed() = "the move loses no write that a gateway has confirmed";
     data_loss_unbounded(estimate_ms) =
         "the loss of data has no known bound[; the last known lag was {estimate_ms:span}]";
     data_no_guarantee(name, why, group) =

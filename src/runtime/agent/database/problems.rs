@@ -4,7 +4,7 @@ use biplane_database::EngineSettings;
 use biplane_kernel::lease::{LeaseEntry, Store};
 use biplane_model::{EngineKind, GroupName, MaxLoss, ServiceName};
 
-use crate::config::{AgentSettings, StoreEngine};
+use crate::config::{AgentSettings, StoreEngine, StoreSettings};
 
 /// Returns the disagreement about `group`, with advice, if there is one.
 pub(in crate::agent) fn mismatch(
@@ -33,6 +33,15 @@ pub(in crate::agent) fn mismatch(
     let is_missing = |(name, store): &(&ServiceName, &Store)| {
         !stores.iter().any(|it| it.name == **name && it.engine.kind() == store.engine)
     };
+    let cannot_wait = stores.iter().find(|it| {
+        matches!(&it.engine, StoreEngine::Hooks(hooks) if hooks.synchronous.is_empty())
+            && cluster.others.get(&it.name).is_some_and(|it| it.max_loss == MaxLoss::None)
+    });
+    if let Some(StoreSettings { name, .. }) = cannot_wait {
+        return Some(format!(
+            "{name} has max_loss = \"none\", which needs the hook `synchronous`: add it to [databases.{name}] in agent.toml, or allow some loss"
+        ));
+    }
     match engine {
         None => Some(format!(
             "the cluster file has the database {name} in group {group}, but agent.toml has none: {advice}"

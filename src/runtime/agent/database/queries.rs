@@ -5,6 +5,7 @@ use std::panic::AssertUnwindSafe;
 use std::sync::atomic::Ordering;
 use std::sync::{Arc, Mutex};
 
+use biplane_database::Finding;
 use biplane_io::agent::query_hook;
 use biplane_kernel::lease::limits::MOVE_PREPARED_WITHIN;
 use biplane_kernel::lease::{Agent, AgentInput, HookKind};
@@ -59,7 +60,7 @@ impl Database {
         state.bounded()
     }
 
-    /// Tells a planned move whether the primary's archive works. Otherwise a failure counts only after a minute.
+    /// Tells a planned move whether the primary's archive works, and what would stay behind. Reviews find both only later.
     async fn answer_catch_up(&self, state: &mut DatabaseState) {
         let Some(index) = self
             .cluster()
@@ -69,10 +70,15 @@ impl Database {
             return;
         };
         self.begin_preparation(index);
-        let failure = match &self.engine {
-            Some(engine) => timeout(ENGINE_STATE_TIMEOUT / 3, engine.archive_failure()).await,
-            None => Ok(None),
+        let Some(engine) = &self.engine else {
+            state.obeyed = Some(index);
+            return;
         };
+        let (failure, left_behind) = tokio::join!(
+            timeout(ENGINE_STATE_TIMEOUT / 3, engine.archive_failure()),
+            timeout(ENGINE_STATE_TIMEOUT / 3, engine.left_behind()),
+        );
+        state.concerns.extend(left_behind.into_iter().flatten().filter_map(Finding::into_concern));
         match failure {
             Ok(Some(concern)) if !state.concerns.contains(&concern) => {
                 state.concerns.insert(0, concern)

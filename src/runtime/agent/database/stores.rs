@@ -15,6 +15,7 @@ use biplane_model::{
 use biplane_net::secret_hosts::SecretHosts;
 use futures_util::future::join_all;
 use tokio::sync::watch;
+use tokio::time::Instant;
 
 use super::hook_engine::HookEngine;
 use super::other_plane;
@@ -142,6 +143,14 @@ impl Stores {
             .await
     }
 
+    /// Waits until a response that the application has given at `answered_at` may reach its user.
+    pub(super) async fn confirm(&self, answered_at: Instant) -> Result<(), EngineError> {
+        self.all(
+            self.known().filter_map(|(it, _)| Some((it, it.files.as_ref()?.confirm(answered_at)))),
+        )
+        .await
+    }
+
     pub(super) async fn await_last_copies(&self) {
         join_all(self.files().map(|(_, files)| files.await_last_copy())).await;
     }
@@ -171,6 +180,8 @@ impl Stores {
                                     && it.question.is_for(&self.plane)
                             })
                             .map(|it| (it.index, it.question.request.clone())),
+                        is_unconfirmed: (database.unconfirmed.as_ref())
+                            .is_some_and(|it| it.includes(&self.plane, &self.members[place].name)),
                         rejoins: other
                             .map_or(database.files_rejoin, |it| it.rejoin == Rejoin::Auto),
                     })
@@ -348,12 +359,15 @@ impl Engine for Stores {
         )
         .await?;
         // The controllers conclude from the first store that none of the others was promoted.
-        self.first().activate(first).await?;
+        let waits = |it: &Topology| first.commits_wait && it.max_loss == MaxLoss::None;
+        self.first().activate(&Topology { commits_wait: waits(first), ..first.clone() }).await?;
         for (member, topology) in
             Vec::from_iter(self.known().filter(|(it, _)| it.name != self.members[0].name))
         {
-            let activated =
-                member.engine.activate(&Topology { commits_wait: false, ..topology }).await;
+            let activated = member
+                .engine
+                .activate(&Topology { commits_wait: waits(&topology), ..topology })
+                .await;
             activated.map_err(|error| EngineError(self.named(member, &error.0)))?;
         }
         Ok(())
@@ -372,7 +386,15 @@ impl Engine for Stores {
     }
 
     async fn set_synchronous(&self, on: bool) -> Result<(), EngineError> {
-        self.first().set_synchronous(on).await
+        // A store that waits may have got a time in `max_loss` since it was told to.
+        let waiting = self.reports();
+        let takes_part = |(place, member): &(usize, &Member)| {
+            let may_lose = self.topology_of(*place).is_none_or(|it| it.max_loss != MaxLoss::None);
+            let waits = waiting.get(&member.name).is_some_and(|it| it.state.synchronous);
+            !may_lose || (!on && waits)
+        };
+        let members = Vec::from_iter(self.members.iter().enumerate().filter(takes_part));
+        self.all(members.into_iter().map(|(_, it)| (it, it.engine.set_synchronous(on)))).await
     }
 
     /// A test row has arrived only if every store has it.
@@ -400,7 +422,10 @@ impl Engine for Stores {
     }
 
     fn local_facts(&self) -> LocalFacts {
-        self.first().local_facts()
+        let mut synchronous = self.known().filter(|(_, it)| it.max_loss == MaxLoss::None);
+        let can_begin_synchronous =
+            synchronous.all(|(it, _)| it.engine.local_facts().can_begin_synchronous);
+        LocalFacts { can_begin_synchronous, ..self.first().local_facts() }
     }
 
     fn has_process(&self) -> Option<bool> {
@@ -425,6 +450,15 @@ impl Engine for Stores {
             .into_iter()
             .flatten()
             .next()
+    }
+
+    async fn left_behind(&self) -> Vec<Finding> {
+        let mut all = Vec::new();
+        for member in &self.members {
+            let found = member.engine.left_behind().await.into_iter();
+            all.extend(found.map(|it| Finding { text: self.named(member, &it.text), ..it }));
+        }
+        all
     }
 
     async fn prepare_move(&self) -> Result<(), EngineError> {

@@ -33,6 +33,7 @@ pub(super) fn read(file: &Path, section: &Section<'_>, login: Login) -> Option<P
         let write = "write the path of Patroni's configuration file";
         section.fault(&section.place_of("start"), "config", what, write);
     }
+    let disposable = super::postgresql::read_disposable(section);
     (!api.is_empty()).then(|| PatroniSettings {
         login,
         api,
@@ -43,6 +44,7 @@ pub(super) fn read(file: &Path, section: &Section<'_>, login: Login) -> Option<P
         patronictl: patronictl.unwrap_or_else(|| "patronictl".into()),
         start,
         bin_dir,
+        disposable,
     })
 }
 

@@ -17,6 +17,7 @@ pub(super) fn read(file: &Path, section: &Section<'_>, login: Login) -> Option<P
     let config_file = path_or_none(file, section, "config_file");
     let database = section.parsed_or_none("database", "the name of a database", name);
     let restore = super::program(section, "restore");
+    let disposable = read_disposable(section);
     Some(PostgresqlSettings {
         login,
         data_dir: data_dir?,
@@ -25,7 +26,14 @@ pub(super) fn read(file: &Path, section: &Section<'_>, login: Login) -> Option<P
         config_file,
         database: database.unwrap_or_else(|| PostgresqlSettings::DATABASE.to_owned()),
         restore,
+        disposable,
     })
+}
+
+pub(super) fn read_disposable(section: &Section<'_>) -> Vec<String> {
+    let write =
+        "a list of unlogged tables, databases and logical slots, for example [\"public.cache\"]";
+    section.list("disposable", write).into_iter().map(|it| it.value).collect()
 }
 
 fn name(text: &str) -> Result<String, &'static str> {

@@ -111,6 +111,14 @@ impl Application {
         if let Some(lost) = self.files.promote(plane) {
             observe(env, &Observation::FilesLost { epoch, lost });
         }
+        if self.files.servers[1 - plane].ahead_of(&self.files.servers[plane]) > 0 {
+            observe(env, &Observation::FilesLeft { plane, epoch });
+        }
+    }
+
+    /// Makes the gateways' responses wait for a copy, or releases them.
+    pub(super) const fn set_synchronous(&mut self, plane: usize, is_on: bool) {
+        self.files.servers[plane].synchronous = is_on;
     }
 
     /// Files rejoin without asking.

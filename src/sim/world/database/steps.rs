@@ -62,6 +62,7 @@ impl Holders {
             takes = takes.max(until(server.slow_until));
             it.database.activate(plane, epoch, env.now + takes);
             it.database.servers[plane].synchronous |= commits_wait;
+            it.application.iter_mut().for_each(|it| it.set_synchronous(plane, commits_wait));
         }
         takes
     }
@@ -89,10 +90,12 @@ impl Holders {
                 it.database.servers[plane].role == DatabaseRole::Primary
             }
             HookKind::Synchronous | HookKind::Asynchronous => {
+                let is_on = hook == HookKind::Synchronous;
+                it.application.iter_mut().for_each(|it| it.set_synchronous(plane, is_on));
                 let server = &mut it.database.servers[plane];
                 let succeeds = answers && server.role == DatabaseRole::Primary;
                 if succeeds {
-                    server.synchronous = hook == HookKind::Synchronous;
+                    server.synchronous = is_on;
                 }
                 succeeds
             }
@@ -103,7 +106,7 @@ impl Holders {
                 if let Followed::Discarded(fork) = followed.clone() {
                     env.see(Class::DatabaseForkDiscarded);
                     env.watch.mark(env.now, Mark::Database(DatabaseFact::ForkDiscarded));
-                    observe(env, &Observation::Discarded { fork });
+                    observe(env, &Observation::Discarded(fork));
                 }
                 it.application.as_mut().is_none_or(|it| it.follow(plane, linked, env.now))
                     && followed != Followed::Failed

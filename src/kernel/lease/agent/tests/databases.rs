@@ -51,6 +51,7 @@ impl Host {
             others: BTreeMap::new(),
             files_rejoin: false,
             files_order: None,
+            unconfirmed: None,
             name: biplane_model::ServiceName::new("orders").unwrap(),
             engine: EngineKind::Hooks,
             endpoints: BTreeMap::new(),
