@@ -297,6 +297,10 @@ part users $CAMPAIGNS alone 'build tools' tests/campaign users errors slow calm 
 part programs $CAMPAIGNS alone 'build tools' tests/campaign users programs --binary "$biplane"
 part slowdowns $CAMPAIGNS alone 'build tools' tests/campaign slowdowns 2 20 --binary "$biplane"
 part mediawiki $CAMPAIGNS alone 'build tools' tests/campaign production mediawiki --moves 4 --binary "$biplane"
+for application in gitea gitea-sqlite wordpress; do
+    part "losses-$application" $CAMPAIGNS alone 'build tools' tests/campaign production $application losses --moves 8 --binary "$biplane"
+done
+part losses-allowed $CAMPAIGNS alone 'build tools' tests/campaign production gitea-sqlite losses 10s --binary "$biplane"
 part long-overlap $CAMPAIGNS alone 'build tools' tests/campaign production overlap 19 --binary "$biplane"
 part flood $CAMPAIGNS alone 'build tools' tests/campaign production flood 120 --binary "$biplane"
 part gitea-hooks $CAMPAIGNS alone 'build tools' tests/campaign production gitea hooks --binary "$biplane"

@@ -31,7 +31,7 @@ PACKAGES=(
     openssh-client openssh-server dpkg-dev ca-certificates pgbackrest pgbouncer libnss3-tools rsync git
     btrfs-progs acl attr mariadb-server-core docker.io podman runc busybox-static
 )
-[ "${1-}" != --campaigns ] || PACKAGES+=(firefox-esr golang-go default-jdk-headless python3-requests mediawiki php-fpm php-pgsql php-gd php-intl python3-grpcio ufw firewalld)
+[ "${1-}" != --campaigns ] || PACKAGES+=(firefox-esr golang-go default-jdk-headless python3-requests mediawiki php-fpm php-pgsql php-gd php-intl php-mysql php-xml mariadb-server wordpress python3-grpcio ufw firewalld)
 
 debian() {
     # A dry run succeeds without network, and lists each package that is missing.

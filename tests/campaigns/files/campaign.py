@@ -12,6 +12,7 @@ from pathlib import Path
 
 sys.path.insert(0, str(Path(__file__).resolve().parents[2]))
 
+import confirmed
 import figures
 import rounds
 import scenarios
@@ -26,7 +27,7 @@ PROGRAMS = ["btrfs", "losetup", "mkfs.ext4", "setfacl", "setfattr", "git", "/usr
 def run_lab(options):
     """Runs one part in this process's namespaces. Measurements use a disk, and all else memory."""
     name, number = options.words[0], int(options.words[1]) if options.words[1:] else 0
-    is_measured = options.part in ("scale", "pgbench")
+    is_measured = options.part in ("scale", "pgbench", "gate")
     directory = Path(tempfile.mkdtemp(prefix="biplane-files-", dir="/var/tmp")) if is_measured else namespaces.directory_in_memory("files")
     directory.chmod(0o755)
     disk = {"disk": "30G", "round_trip": 40, "mkfs": "mkfs.ext4 -q -N 3000000 -E lazy_itable_init=0", "is_direct": True}
@@ -44,6 +45,8 @@ def run_lab(options):
                     rounds.prove(lab, int(name), number)
                 case "scale":
                     figures.scale(lab, int(name), options.old or options.binary, samples=2 if options.old else 12)
+                case "gate":
+                    confirmed.measure(lab, int(name))
                 case "pgbench":
                     figures.pgbench(lab, int(name), number or int(name))
         except Failed as error:
@@ -58,7 +61,7 @@ def run_lab(options):
 
 def main():
     parser = argparse.ArgumentParser(prog="tests/campaign files")
-    parser.add_argument("part", choices=["scenarios", "upgrade", "rounds", "scale", "pgbench"])
+    parser.add_argument("part", choices=["scenarios", "upgrade", "rounds", "scale", "pgbench", "gate"])
     parser.add_argument("words", nargs="*", help="names of scenarios or upgrades; or ROUNDS; or FILES; or SECONDS [SECONDS on the plain disk]")
     parser.add_argument("--seed", type=int, default=1)
     parser.add_argument("--jobs", type=int, default=1)
@@ -83,6 +86,8 @@ def main():
         case "scale":
             old = [["--old", options.old.resolve()]] if options.old else []
             labs = [[count, *which] for count in words or ["10000", "1000000"] for which in [[], *old]]
+        case "gate":
+            labs = [words or ["120"]]
         case _:
             labs = [words or ["3600"]]
     binary = binary_or_build(options.binary, "release")

@@ -5,6 +5,7 @@ import shlex
 import subprocess
 import time
 
+from confirmed import confirmed_writes_outlast_their_site
 from lab import APPLICATION
 from pyharness.sites import PLANES
 from pyharness.steps import require, run, until
@@ -465,6 +466,7 @@ ALL = {
     for it in (
         moves_keep_everything,
         sets_come_back,
+        confirmed_writes_outlast_their_site,
         running_application_moves_in,
         power_fails_while_files_are_replaced,
         snapshots_never_fill_the_active_host,

@@ -11,11 +11,11 @@ from dataclasses import dataclass
 from pathlib import Path
 
 import long_run
+import losses
 import pauses
 import stores
-from application_users import GiteaUsers, WikiUsers
+from application_users import GiteaUsers, WikiUsers, WordPressUsers
 from deployment import NAME, guide_blocks
-from faults import power_loss
 from hosts import ADDRESS, SITE_OF
 from pyharness.sites import OTHER, PLANES
 from pyharness.steps import ROOT, require, until
@@ -33,6 +33,8 @@ class Application:
 APPLICATIONS = {
     "gitea": Application(GiteaUsers, "gitea", "gitea"),
     "mediawiki": Application(WikiUsers, "php8.2-fpm", "php-fpm8.2", Path(__file__).with_name("mediawiki.md")),
+    "gitea-sqlite": Application(GiteaUsers, "gitea", "gitea", Path(__file__).with_name("gitea-sqlite.md")),
+    "wordpress": Application(WordPressUsers, "php8.2-fpm", "/usr/bin/mariadb", Path(__file__).with_name("wordpress.md")),
 }
 
 AGENT = "biplane-database-agent"
@@ -97,44 +99,12 @@ def restarts(deployment, application):
     print("ok     restarts of the application and of the agents move nobody, and the standby starts nothing")
 
 
-def seconds(bound):
-    return 0 if bound == "none" else bound["at_most_ms"] / 1000
-
-
 def site_loss(deployment, users):
-    site = deployment.planes()["app"]
-    users.patience = 5
-    users.are_acting.set()
-    time.sleep(8)
-    # The last uploads are then certain to be only on the lost host.
-    deployment.drop(f"iifname {site} tcp dport 7471")
-    time.sleep(3)
-    with power_loss(deployment, site):
-        struck = deployment.struck_at
-        served = until("users to be served", lambda: [it.acknowledged for it in users.writes if it.began > struck + 1])
-        until("every user to be served", lambda: len({it.stores for it in users.writes if it.began > struck + 1}) == len(set(users.ACTS.values())))
-        users.rest()
-        users.patience = 70
-        losses = deployment.get("/v1/switchovers")[0]["data"]["stores"]
-        missing = users.missing()
-        beyond = [it for it in missing if not struck - max(seconds(losses[store]["bound"]) for store in it.stores) <= it.acknowledged <= struck + 1]
-        require(missing and not beyond, f"Biplane reported {losses}, and of {len(missing)} missing writes these are outside: {beyond}")
-    until("the alarm about the files", lambda: deployment.rejoin() and any("biplane files" in it["text"] for it in deployment.get("/v1/alarms")))
-    until("the count of the files", lambda: deployment.get("/v1/switchovers")[0]["data"]["stores"]["files"].get("lost"))
-    sets = [it for answer in json.loads(deployment.biplane("files restore app --json")) for it in answer.get("sets", [])]
-    counted = deployment.get("/v1/switchovers")[0]["data"].get("transactions", 0)
-    # The database's last transactions are saved too, but only its administrator can replay them.
-    left = users.missing()
-    require(all("db" in it.stores for it in left) and len(left) <= counted, f"missing after the restore: {left}, with {counted} transactions lost")
-    for name in {it["id"] for it in sets if it["files"]}:
-        deployment.on(site, f"biplane files discard /etc/biplane/agent.toml {name}")
-    deployment.settle()
+    losses.prove(deployment, users, 1)
     status = " ".join(deployment.biplane("status", code=None).split())
-    require("It may have lost writes" in status, f"the status does not name the loss: {status}")
+    require("moved to" in status and "may have lost" not in status, f"the status must name the failover, and no loss: {status}")
     hint = deployment.shell("biplane --dir prod status db 2>&1", code=1)
     require("biplane status app" in hint, f"the status of a database does not name its group: {hint}")
-    users.writes, users.errors = [it for it in users.writes if it not in left], []
-    print(f"ok     the loss of {site}: served after {min(served) - struck:.1f} s; {len(missing)} writes were missing, and {len(left)} after the restore")
 
 
 def shutdown(deployment, users):
@@ -246,6 +216,8 @@ def prove(deployment, name, moves, words):
     users = application.users(deployment)
     if words[:1] == ["long"]:
         return long_run.prove(deployment, users, int(*words[1:] or [7200]))
+    if words[:1] == ["losses"]:
+        return losses.prove(deployment, users, moves, *words[1:])
     if words == ["pauses"]:
         return pauses.measure(deployment, users, moves)
     planned_moves(deployment, users, moves)

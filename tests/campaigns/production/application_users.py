@@ -1,4 +1,4 @@
-"""Users of Gitea and MediaWiki. `curl` and `git` make all their requests."""
+"""Users of Gitea, MediaWiki and WordPress. `curl` and `git` make all their requests."""
 
 import itertools
 import json
@@ -7,6 +7,7 @@ import struct
 import subprocess
 import threading
 import time
+import xmlrpc.client
 import zlib
 from dataclasses import dataclass
 
@@ -52,6 +53,8 @@ class Users:
         # Seconds between two acts of a user.
         self.pause = 1
         self.writes, self.errors, self.longest_wait = [], [], 0
+        # The uploads that the application has listed, and could not serve.
+        self.without_file = set()
         self.are_acting = threading.Event()
         self.locks = [threading.Lock() for _ in self.ACTS]
         self.prepare()
@@ -96,7 +99,9 @@ class Users:
         # A long run has more pictures than one command can fetch within a user's patience.
         for first in range(0, len(downloads), PICTURES_AT_ONCE):
             self.run("sh", "-c", "curl -sS -K - || true", data="".join(downloads[first : first + PICTURES_AT_ONCE]).encode())
-        return {name for name in paths if (self.dir / name).exists() and (self.dir / name).read_bytes() == picture(name)}
+        intact = {name for name in paths if (self.dir / name).exists() and (self.dir / name).read_bytes() == picture(name)}
+        self.without_file = set(paths) - intact
+        return intact
 
     def missing(self):
         """Returns the acknowledged writes that the site does not have."""
@@ -190,3 +195,28 @@ class WikiUsers(Users):
         pages = self.api("edits", action="query", list="allpages", aplimit=5000)["allpages"]
         images = self.api("edits", action="query", list="allimages", ailimit=5000)["allimages"]
         return {*(it["title"] for it in pages), *self.intact_pictures({it["name"].removesuffix(".png"): it["url"].removeprefix(SITE) for it in images})}
+
+
+class WordPressUsers(Users):
+    ACTS = {"upload": ("files",), "comment": ("files",)}
+
+    def prepare(self):
+        self.call("wp.getProfile")
+
+    def call(self, method, *arguments):
+        request = xmlrpc.client.dumps((1, "ann", PASSWORD, *arguments), method).encode()
+        answer = self.curl("/xmlrpc.php", "-H", "Content-Type: text/xml", "--data-binary", "@-", data=request)
+        try:
+            return xmlrpc.client.loads(answer)[0][0]
+        except xmlrpc.client.Fault as fault:
+            raise Failed(f"{method}: {fault}") from None
+
+    def upload(self, name):
+        self.call("wp.uploadFile", {"name": f"{name}.png", "type": "image/png", "bits": picture(name)})
+
+    def comment(self, name):
+        self.call("wp.newComment", 1, {"content": name})
+
+    def stored(self):
+        uploads = {it["title"].removesuffix(".png"): it["link"].removeprefix(SITE) for it in self.call("wp.getMediaLibrary", {"number": 100_000})}
+        return {*self.intact_pictures(uploads), *(it["content"] for it in self.call("wp.getComments", {"number": 100_000}))}

@@ -144,7 +144,7 @@ def raise_budget(deployment):
 
 def run_part(deployment, options):
     if options.part in application.APPLICATIONS:
-        if options.names == ["pauses"]:
+        if options.names[:1] in (["pauses"], ["losses"]):
             raise_budget(deployment)
         return application.prove(deployment, options.part, options.moves, options.names)
     if options.part == "overlap":

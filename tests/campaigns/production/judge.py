@@ -9,7 +9,7 @@ from pathlib import Path
 
 from pyharness.steps import ROOT, Failed, run
 
-TTL, MAX_LOSS = 5, 10
+TTL = 5
 LONGEST_OUTAGE = 15 + TTL
 # Biplane need not notice an outage that is shorter than the time for which it tolerates a failing check.
 NOTICED_WITHIN = 12
@@ -95,15 +95,12 @@ class Strike:
             result.expect(self.alerts, "users failed, and Alertmanager got no alert")
         return result
 
-    def judge_orders(self, failovers):
+    def judge_orders(self):
         acknowledged = self.browsers.take_orders(time.time())
         kept = self.deployment.orders()
         lost = [at for item, at in acknowledged.items() if item not in kept]
         self.result.lost_orders = len(lost)
-        if lost:
-            self.result.expect(max(lost) - min(lost) <= MAX_LOSS, f"the orders of {max(lost) - min(lost):.1f} s are lost")
-            counted = sum(it.get("data", {}).get("transactions") or 0 for it in failovers)
-            self.result.expect(counted >= len(lost), f"{len(lost)} orders are lost, and the report counts {counted}")
+        self.result.expect(not lost, f"{len(lost)} confirmed orders are lost")
 
     def judge_console(self):
         page = self.deployment.dir / "page"
