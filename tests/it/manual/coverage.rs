@@ -28,6 +28,8 @@ const LISTED: &[(&str, &str, &str)] = &[
     ("agents", "systemctl enable", "run by tests/it/cluster/systemd.rs"),
     ("alerting", "site east is unreachable", "caused by src/kernel/tests/controller/sites.rs"),
     ("database-maintenance", "server_login_retry", "run by tests/campaigns/databases"),
+    ("confirmed-writes", "biplane status app", FILES),
+    ("confirmed-writes", "biplane files list app", FILES),
     ("databases", "ERROR on west", "sample output, not compared"),
     ("deployment", "ROUND TRIP", "sample output, not compared"),
     ("docs/index", "cargo install", BY_HAND),

@@ -55,6 +55,7 @@ const SNIPPETS: &[(&str, &str, &str)] = &[
     ("monitoring", "[log]", "controller"),
     ("partial-outages", "[[listen]]", "gateway"),
     ("mysql", "controllers =", "agent"),
+    ("postgresql", "disposable =", "agent"),
     ("pull-interfaces", "[pull]", "controller"),
     ("readiness", "kind =", "cluster/services/web/checks/added"),
     ("recipes", "program = [", "controller"),
