@@ -216,7 +216,7 @@ pub trait Engine: fmt::Debug + Send + Sync {
         None
     }
 
-    /// Returns the data that a move would leave behind on this primary at this moment.
+    /// Returns the data that a move would leave behind on this primary at this moment, or why that is unknown.
     async fn left_behind(&self) -> Vec<Finding> {
         Vec::new()
     }

@@ -257,7 +257,7 @@ pub const SAMPLE_HEDGE: Duration = Duration::from_secs(1);
 pub const SAMPLE_READ_AHEAD: usize = 256 * 1024;
 /// Maximum time for which those bytes are awaited.
 pub const SAMPLE_READ_FOR: Duration = Duration::from_millis(500);
-/// Maximum size of a response to a write that needs only one confirmation, because it is read whole before.
+/// Maximum size of the part of a write's response that waits for one confirmation.
 pub const WRITE_READ_AHEAD: usize = 32 * 1024;
 /// Maximum time for which those bytes are awaited. A second confirmation costs about as much.
 pub const WRITE_READ_FOR: Duration = Duration::from_millis(20);

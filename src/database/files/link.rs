@@ -70,7 +70,8 @@ impl Status {
         if !self.sending.is_wanted {
             return None;
         }
-        let is_awaited = self.is_in_a_hurry() || self.confirmations.need_snapshot();
+        let is_awaited =
+            self.is_in_a_hurry() || (self.confirmations.need_snapshot() && self.is_synchronous());
         let Some(last) = unanswered.back() else {
             return Some(
                 self.sending.rests_until.filter(|_| !is_awaited).unwrap_or_else(Instant::now),

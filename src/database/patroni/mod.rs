@@ -42,6 +42,7 @@ pub use self::settings::{ApiUrlError, PatroniSettings, parse_api_url};
 use self::site::{Listed, Site};
 use self::state::Member;
 use crate::engine::{Engine, EngineContext, EngineError, Finding, Scope, Topology};
+use crate::postgresql::left_behind::LeftBehind;
 use crate::postgresql::{concerns, directories_of};
 use crate::replay::ReplayWatch;
 
@@ -151,9 +152,12 @@ impl Engine for Patroni {
     async fn left_behind(&self) -> Vec<Finding> {
         let looks = self.look_at_all().await;
         let Some(primary) = looks.iter().find(|look| look.is_primary()) else { return Vec::new() };
-        let Ok(client) = primary.member.server.connect().await else { return Vec::new() };
-        let found = crate::postgresql::left_behind::left_behind(&client, &self.settings.disposable);
-        found.await.unwrap_or_default()
+        let found = async {
+            let client = primary.member.server.connect().await;
+            let client = client.map_err(|miss| EngineError(format!("the primary {miss}")))?;
+            LeftBehind::find(&client, &self.settings.disposable).await
+        };
+        found.await.map_or_else(LeftBehind::unknown, LeftBehind::findings)
     }
 
     async fn deactivate(&self) -> Result<(), EngineError> {

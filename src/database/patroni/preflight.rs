@@ -11,6 +11,7 @@ use super::state::{Look, furthest};
 use super::{NO_SYNCHRONOUS, Patroni, host_and_port};
 use crate::engine::Severity::{self, Error, Warning};
 use crate::engine::{Finding, Scope, Topology};
+use crate::postgresql::left_behind::LeftBehind;
 use crate::postgresql::survey::survey;
 use crate::tool;
 
@@ -53,9 +54,10 @@ async fn parameters(server: &Server, disposable: &[String]) -> Result<Parameters
         (row.try_get(0).map_err(missed)?, row.try_get(1).map_err(missed)?);
     let mut findings = Vec::new();
     if superuser {
-        let surveyed =
-            survey(&client, &server.to_string(), major.cast_unsigned(), disposable).await;
+        let surveyed = survey(&client, &server.to_string(), major.cast_unsigned()).await;
         findings = surveyed.map_err(Miss::failed)?;
+        findings
+            .extend(LeftBehind::find(&client, disposable).await.map_err(Miss::failed)?.findings());
     }
     Ok(Parameters {
         major,

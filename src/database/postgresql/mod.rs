@@ -231,10 +231,8 @@ impl Engine for Postgresql {
     }
 
     async fn left_behind(&self) -> Vec<Finding> {
-        let Ok(session) = self.0.connect_local().await else { return Vec::new() };
-        left_behind::left_behind(&session.client, &self.0.settings.disposable)
-            .await
-            .unwrap_or_default()
+        let found = async { self.0.left_behind(&self.0.connect_local().await?.client).await };
+        found.await.unwrap_or_else(left_behind::LeftBehind::unknown)
     }
 
     async fn prepare_move(&self) -> Result<()> {

@@ -188,18 +188,11 @@ impl Server {
             }
             let facts = session.row(FACTS).await?;
             if is_own || scope == Scope::Both {
-                check_settings(
-                    name,
-                    &session,
-                    &facts,
-                    topology.max_loss,
-                    &self.settings.disposable,
-                    findings,
-                )
-                .await?;
+                check_settings(name, &session, &facts, topology.max_loss, findings).await?;
             }
             if is_own {
                 self.check_own_start(&facts, findings);
+                findings.0.extend(self.left_behind(&session.client).await?);
             }
             if is_own && facts.is("standby") {
                 findings.0.extend(self.check_needs(&session, &topology.other).await?);
@@ -290,7 +283,6 @@ async fn check_settings(
     session: &Session,
     facts: &Row,
     max_loss: MaxLoss,
-    disposable: &[String],
     findings: &mut Findings,
 ) -> Result<()> {
     use Severity::{Error, Warning};
@@ -354,7 +346,7 @@ async fn check_settings(
             findings.0.push(concerns::weak_commits(kind, name, &level).into());
         }
     }
-    findings.0.extend(survey(&session.client, name, facts.get("major")?, disposable).await?);
+    findings.0.extend(survey(&session.client, name, facts.get("major")?).await?);
     if findings.0.len() == before {
         findings.pass(format!("the settings of {name} allow a switchover and a rewind"));
     }

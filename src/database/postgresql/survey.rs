@@ -3,7 +3,6 @@
 use tokio_postgres::Client;
 
 use super::Result;
-use super::left_behind::left_behind;
 use super::session::rows;
 use crate::engine::Finding;
 use crate::engine::Severity::{self, Error, Warning};
@@ -88,13 +87,8 @@ const RULES: [Rule; 6] = [
 ];
 
 /// Checks the server that `client` is connected to, and calls it `name`.
-pub(crate) async fn survey(
-    client: &Client,
-    name: &str,
-    major: u32,
-    disposable: &[String],
-) -> Result<Vec<Finding>> {
-    let mut findings = left_behind(client, disposable).await?;
+pub(crate) async fn survey(client: &Client, name: &str, major: u32) -> Result<Vec<Finding>> {
+    let mut findings = Vec::new();
     for Rule { severity, query, text, advice, .. } in RULES.iter().filter(|it| it.since <= major) {
         let row = rows(client, query).await?.pop();
         if let Some(found) = row.as_ref().map(|it| it.text("found")).filter(|it| !it.is_empty()) {

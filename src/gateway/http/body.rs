@@ -20,7 +20,7 @@ use tokio::time::{Instant, Sleep, timeout};
 use super::abandoned;
 use super::attempt::{Outcome, PlaneResponse};
 use super::buffers::{self, Buffers};
-use super::confirm::EndGate;
+use super::confirm::BodyGate;
 use super::failure::Failure;
 use super::front::Backend;
 use super::grpc::{self, WholeMessages};
@@ -64,7 +64,7 @@ pub(super) struct PlaneBody {
     pub(super) backend: Arc<Backend>,
     pub(super) ahead: Option<Box<ReadAhead>>,
     /// Present until the agent has confirmed the end of a response to a write.
-    pub(super) end: Option<Box<EndGate>>,
+    pub(super) gate: Option<Box<BodyGate>>,
     /// Counts the request when the body is dropped.
     pub(super) visit: Option<Box<Visit>>,
     /// Expires when a gRPC call turns out to be a stream.
@@ -183,7 +183,7 @@ impl PlaneBody {
         self.closes.take_if(|it| it.as_mut().poll(context).is_ready()).is_some()
     }
 
-    fn poll_plane(&mut self, context: &mut Context<'_>) -> Polled {
+    pub(super) fn poll_plane(&mut self, context: &mut Context<'_>) -> Polled {
         if let Some(ahead) = self.ahead.as_mut().filter(|it| it.is_whole || !it.frames.is_empty()) {
             return Poll::Ready(ahead.frames.pop_front().map(Ok));
         }
@@ -201,32 +201,25 @@ impl PlaneBody {
         polled
     }
 
-    /// Like `poll_plane`, but the client gets the end only after the agent's confirmation.
+    /// Like `poll_plane`, but the response to a write waits for the agent's confirmations.
     fn poll_confirmed(&mut self, context: &mut Context<'_>) -> Polled {
-        let Some(end) = &mut self.end else { return self.poll_plane(context) };
-        if end.holds() {
-            let last = ready!(end.poll(context));
-            self.end = None;
-            return Poll::Ready(last);
-        }
-        let frame = ready!(self.poll_plane(context)?);
-        if frame.as_ref().is_some_and(Frame::is_data) && !self.has_all_data() {
-            return Poll::Ready(frame.map(Ok));
-        }
-        if let Some(end) = &mut self.end {
-            end.hold(frame);
-        }
-        context.waker().wake_by_ref();
-        Poll::Pending
+        let Some(mut gate) = self.gate.take() else { return self.poll_plane(context) };
+        let polled = gate.poll(self, context);
+        self.gate = (!gate.is_done()).then_some(gate);
+        polled
+    }
+
+    pub(super) fn has_read_ahead(&self) -> bool {
+        self.ahead.as_ref().is_some_and(|it| !it.frames.is_empty())
     }
 
     /// A client of HTTP/1 takes a response for whole once it has as many bytes as were announced.
-    fn has_all_data(&self) -> bool {
+    pub(super) fn has_all_data(&self) -> bool {
         self.has_plane_ended() || self.size_hint().exact() == Some(0)
     }
 
     fn is_end_stream(&self) -> bool {
-        self.has_plane_ended() && self.end.is_none()
+        self.has_plane_ended() && self.gate.is_none()
     }
 
     fn has_plane_ended(&self) -> bool {

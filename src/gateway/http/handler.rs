@@ -87,13 +87,13 @@ async fn answer(
         Some(backend.route.hold.pass(&request.share).await.ok_or(Failure::HoldFull)?)
     };
     let (mut answer, mut visit) = forward(session, backend, request, running.as_mut()).await?;
-    let mut end = None;
+    let mut gate = None;
     if request.access() == Access::MayWrite {
         let held = Box::pin(confirm::hold_head(session.shared(), backend, answer)).await;
         if let Some(visit) = visit.as_mut().filter(|_| held.is_err()) {
             visit.broke_off(FailureKind::Cut);
         }
-        (answer, end) = held?;
+        (answer, gate) = held?;
     }
     let PlaneResponse { mut response, connection, ahead, slot, .. } = *answer;
     let is_grpc = request.kind == Kind::Grpc && grpc::is_grpc(response.headers());
@@ -114,7 +114,7 @@ async fn answer(
             connection,
             backend,
             ahead,
-            end,
+            gate,
             visit: visit.filter(|_| !has_events),
             streams_at: is_grpc.then(|| Box::pin(sleep(limits::STREAM_SERVED_AFTER))),
             running: running.filter(|_| request.kind == Kind::Plain && !is_stream),

@@ -152,7 +152,7 @@ pub(crate) fn loss(data: &DataLoss) -> String {
         None => before,
         Some(0) => "nothing: the old primary had no transaction that the new one lacks".to_owned(),
         count if data.bound == Some(MaxLoss::None) => format!(
-            "{before}; the old primary also had {} that it had not acknowledged{}",
+            "no commit that had waited for the standby; the old primary also had {}{}",
             transactions(count),
             saved.unwrap_or_default()
         ),

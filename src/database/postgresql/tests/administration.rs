@@ -166,18 +166,29 @@ async fn unlogged_rows_and_logical_slots_stay_behind_unless_they_are_disposable(
         }
     };
     in_both(r#"CREATE UNLOGGED TABLE public."My carts" (n serial PRIMARY KEY, note text)"#).await;
-    sessions[0]
-        .run(r#"INSERT INTO public."My carts" VALUES (1); DELETE FROM public."My carts""#)
-        .await
-        .unwrap();
-    assert_eq!(reviewed(east, Severity::StaysBehind).await, "", "empty tables lose nothing");
+    // A tablespace is often a mount point.
+    let space = east.server().data_dir().with_file_name("space");
+    std::fs::create_dir_all(space.join("lost+found")).unwrap();
+    std::fs::set_permissions(
+        space.join("lost+found"),
+        std::os::unix::fs::PermissionsExt::from_mode(0),
+    )
+    .unwrap();
+    super::lab::hand_over(&space);
+    east.sql(&format!("CREATE TABLESPACE space LOCATION '{}'", space.display())).await;
+    assert_eq!(east.engine.left_behind().await, [], "empty tables lose nothing");
 
+    sessions[1].run(r#"ALTER TABLE public."My carts" SET TABLESPACE space; CREATE UNLOGGED SEQUENCE public.tickets"#).await.unwrap();
     in_both(r#"INSERT INTO public."My carts" VALUES (2)"#).await;
     east.sql("SELECT pg_create_logical_replication_slot('search', 'pgoutput')").await;
     let found = reviewed(east, Severity::StaysBehind).await;
-    let expected = ["tables: public.My carts, those of the database shop\n", "behind: search\n"];
+    let expected = [
+        ": public.My carts, public.My carts in shop, public.tickets in shop\n",
+        "behind: search\n",
+    ];
     assert!(expected.iter().all(|it| found.contains(it)), "{found}");
-    assert_eq!(east.engine.left_behind().await.len(), 2);
+    east.sql("ALTER DATABASE shop ALLOW_CONNECTIONS false").await;
+    assert!(east.engine.left_behind().await[0].text.ends_with("carts, those of the database shop"));
     let disposable = ["public.My carts", "shop", "search"].map(String::from).into();
     assert_eq!(east.second_engine(|it| it.disposable = disposable).left_behind().await, []);
 }

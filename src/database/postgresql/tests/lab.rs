@@ -40,7 +40,7 @@ fn bin_dir() -> PathBuf {
 }
 
 /// Gives a file to the user `postgres` if the tests run as root, which PostgreSQL refuses.
-fn hand_over(path: &Path) {
+pub(super) fn hand_over(path: &Path) {
     if rustix::process::geteuid().is_root() {
         let users = fs::read_to_string("/etc/passwd").unwrap();
         let line = users.lines().find(|line| line.starts_with("postgres:")).unwrap();

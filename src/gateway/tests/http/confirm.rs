@@ -132,6 +132,34 @@ async fn end_of_a_streamed_response_waits_again_and_is_withheld_after_a_refusal(
 }
 
 #[tokio::test]
+async fn event_waits_for_its_own_confirmation_and_a_download_does_not() {
+    let plane = TcpListener::bind(local()).await.expect("a port");
+    let address = plane.local_addr().expect("an address");
+    let world = http_world([address, closed_port()], mode(|_, _| {})).await;
+    let mut questions = add_agent(&world).await;
+    let mut user = world.connect().await;
+    user.write_all(POST.as_bytes()).await.expect("sends");
+    let (mut application, _) = in_time(plane.accept()).await.expect("the request");
+    in_time(application.read_u8()).await.expect("the request");
+    let head = "HTTP/1.1 200 OK\r\ncontent-type: text/event-stream\r\n\r\n";
+    application.write_all(head.as_bytes()).await.expect("answers");
+    next(&mut questions).await.send(Ok(())).expect("asked");
+    application.write_all(b"data: saved\n\n").await.expect("reports");
+    let verdict = next(&mut questions).await;
+    assert!(!arrived(&mut user).await.contains("saved"));
+    verdict.send(Ok(())).expect("asked");
+    let (mut bytes, mut asked) = (Vec::new(), 0);
+    tokio::spawn(async move { application.write_all(&vec![b'x'; 16 << 20]).await });
+    while bytes.len() < 16 << 20 {
+        tokio::select! {
+            read = in_time(user.read_buf(&mut bytes)) => assert!(read.expect("the stream") > 0),
+            Some(verdict) = questions.recv() => (asked, _) = (asked + 1, verdict.send(Ok(()))),
+        }
+    }
+    assert!(String::from_utf8_lossy(&bytes[..999]).contains("saved") && asked < 50, "{asked}");
+}
+
+#[tokio::test]
 async fn write_that_waits_fails_when_its_group_moves() {
     let site = Site::start().await;
     let mut questions = add_agent(&site.world).await;

@@ -15,8 +15,8 @@ catalogue! {
         "{database} on {plane} has stopped by itself and has not run since, so the move does not return there";
     database_in_maintenance(name, plane, until, by, reason) =
         "{name}[ on {plane}] is in maintenance until {until:time}, by {by}[ ({reason})]; `biplane database maintain {name} --end` ends it";
-    database_loss_unknown(plane) = "there is no evidence of which writes {plane} has";
     database_leaves_data_behind(concern) = "a planned move would lose data: {concern}";
+    database_loss_unknown(plane) = "there is no evidence of which writes {plane} has";
     database_maintenance_began(by, name, plane, until, reason) =
         "{by} puts {name}[ on {plane}] into maintenance until {until:time}[: {reason}]";
     database_may_lose(plane, bound) = "{plane} may lack the writes of up to {bound}";
@@ -56,7 +56,7 @@ catalogue! {
         "{id} lost {transactions} transaction(s) that only {plane} had[; they are saved there in {saved}]"
         => "{id} lost {transactions} transaction(s) that only {plane} had[; that host will keep a copy in {saved}]";
     database_transactions_unacknowledged(id, transactions, plane, saved) =
-        "after {id}, {plane} gives up {transactions} transaction(s) that it had not acknowledged[, and keeps a copy in {saved}]";
+        "after {id}, {plane} gives up {transactions} transaction(s) that its standby had not confirmed[, and keeps a copy in {saved}]";
     database_was_down(name, plane) = "the database {name} has failed on {plane}";
     hold_local_failover() = "Patroni is choosing another leader in the active site";
     hold_target_lacks_data(why) = "the move could lose data: {why}";

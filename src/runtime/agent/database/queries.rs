@@ -29,6 +29,8 @@ pub(super) struct Preparation {
     /// The log index of the move.
     index: u64,
     task: JoinHandle<()>,
+    /// Whether the engine has said what the move would leave behind.
+    is_checked: bool,
 }
 
 impl Database {
@@ -78,6 +80,11 @@ impl Database {
             timeout(ENGINE_STATE_TIMEOUT / 3, engine.archive_failure()),
             timeout(ENGINE_STATE_TIMEOUT / 3, engine.left_behind()),
         );
+        if let Some(preparation) = &mut *locked(&self.preparation) {
+            preparation.is_checked |= left_behind.is_ok();
+            // The move waits for the standby to reach a position from after its beginning.
+            state.position.take_if(|_| !preparation.is_checked);
+        }
         state.concerns.extend(left_behind.into_iter().flatten().filter_map(Finding::into_concern));
         match failure {
             Ok(Some(concern)) if !state.concerns.contains(&concern) => {
@@ -100,7 +107,7 @@ impl Database {
                 tracing::debug!(%group, %error, "the planned move is not prepared, so its stop may take longer");
             }
         });
-        *preparation = Some(Preparation { index, task });
+        *preparation = Some(Preparation { index, task, is_checked: false });
     }
 
     /// Returns what the engine knows beside the last state.
