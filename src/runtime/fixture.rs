@@ -90,7 +90,7 @@ fn shop(home: PlaneName) -> Group {
         gateways: BTreeMap::new(),
         public_name: None,
         no_fallback: false,
-        both_planes_write: false,
+        both_planes_write: true,
     }
 }
 

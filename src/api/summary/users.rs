@@ -118,8 +118,11 @@ fn recent_move(facts: &Facts<'_>) -> Option<String> {
         0 => "less than a minute".to_owned(),
         minutes => format!("{minutes} min"),
     };
-    let may_have_lost =
-        last.handover.data.as_ref().is_some_and(|it| it.bound != Some(MaxLoss::None));
+    let may_have_lost = last
+        .handover
+        .data
+        .as_ref()
+        .is_some_and(|it| it.bound != Some(MaxLoss::None) || !it.left_behind.is_empty());
     let loss = may_have_lost
         .then(|| format!(" It may have lost writes: see `biplane report {}`.", last.id));
     Some(format!(

@@ -29,6 +29,9 @@ pub struct DataLoss {
     /// The loss of each store, if the group has several, or has files. `bound` is then the worst of them.
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
     pub stores: BTreeMap<ServiceName, StoreLoss>,
+    /// The old primary's last warnings about data that no replication carries, and that `bound` does not count. Since ruleset 15.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub left_behind: Vec<String>,
 }
 
 /// The loss of one store.
@@ -52,7 +55,7 @@ pub struct StoreLoss {
 }
 
 impl DataLoss {
-    /// Returns whether nothing at all is lost, not even the writes of jobs.
+    /// Returns whether nothing that replication carries is lost, not even the writes of jobs.
     pub fn is_nothing(&self) -> bool {
         self.is_within(MaxLoss::None) && self.stores.values().all(|it| !it.lacks_last_copy)
     }

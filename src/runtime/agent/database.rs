@@ -210,7 +210,12 @@ impl Database {
     fn follow_entry(&self, entry: Option<&LeaseEntry>) {
         // A controller that has no state yet sends an empty table.
         if entry.is_some() && self.entry.borrow().as_ref() != entry {
-            self.entry.send_replace(entry.cloned());
+            let discard = |entry: Option<&LeaseEntry>| entry?.database.as_ref()?.discard.clone();
+            let before = self.entry.send_replace(entry.cloned());
+            // The last `follow` has asked for this permission.
+            if discard(entry).is_some() && discard(before.as_ref()).is_none() {
+                locked(&self.failure).take_if(|(hook, _)| *hook == HookKind::Follow);
+            }
             self.stores.iter().for_each(|it| it.pass_entry_on());
         }
     }

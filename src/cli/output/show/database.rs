@@ -136,6 +136,12 @@ fn server(
 
 /// Describes the writes that a switchover of a database has lost, as far as that is known.
 pub(crate) fn loss(data: &DataLoss) -> String {
+    let warnings =
+        data.left_behind.iter().map(|it| format!(". The old primary had also warned that {it}"));
+    replicated_loss(data) + &String::from_iter(warnings)
+}
+
+fn replicated_loss(data: &DataLoss) -> String {
     let before = match data.bound {
         Some(MaxLoss::None) => "no acknowledged write".to_owned(),
         Some(bound) => format!("at most the writes of the last {bound}"),
@@ -250,6 +256,8 @@ pub(crate) mod tests {
     fn loss_gives_the_exact_count_or_else_the_bound_but_not_the_lag() {
         let output = |data| loss(&serde_json::from_value(data).unwrap());
         assert_eq!(output(json!({ "bound": "none" })), "no acknowledged write");
+        let warned = output(json!({ "bound": "none", "left_behind": ["a move would reset x"] }));
+        assert!(warned.ends_with("had also warned that a move would reset x"), "{warned}");
         assert_eq!(output(json!({})), "an amount without a known bound");
         assert_eq!(
             output(

@@ -207,7 +207,7 @@ async fn slot_that_nears_the_agents_limit_on_wal_is_an_error_before_it_is_given_
         }
     };
     assert!(!errors().await.contains("backup"));
-    fill(3).await;
+    fill(4).await;
     eventually("the alarm", async || errors().await.contains("passed it: backup")).await;
     assert!(!errors().await.contains("backup (given up)"));
     fill(3).await;

@@ -51,8 +51,8 @@ async fn sample_and_control_never_cost_a_safe_request_or_move_an_unsafe_one() {
 #[tokio::test]
 async fn excluded_plane_gets_no_sample() {
     let mut lab = failing(500, |entry| entry.excluded = vec![name(PlaneName::new("west"))]).await;
-    let observation = observe(&mut lab, ["200 west", "500 east"], |it| it.failing_ms > 0).await;
-    assert_eq!(observation.results.there.requests, 0);
+    let observation = observe(&mut lab, ["500 east"; 2], |it| it.failing_ms > 0).await;
+    assert_eq!((observation.results.there.requests, lab.0.west.requests()), (0, 0));
 }
 
 #[tokio::test]

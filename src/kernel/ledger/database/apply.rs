@@ -260,6 +260,8 @@ pub(crate) fn report(
             if report.state.role == DatabaseRole::Primary {
                 status.adopted = true;
                 status.unreported.clear();
+                let concerns = report.state.concerns.iter().filter(|it| it.stays_behind);
+                status.left_behind = concerns.map(|it| it.text.clone()).collect();
                 status.last_primary = Some((report.plane.clone(), report.state.history.clone()));
             }
             status.replication = Some(Logged {

@@ -27,7 +27,10 @@ impl Ledger {
         let loss = self.data_loss_with_lag(group, to)?;
         // The lag is no estimate: a primary that is cut off writes on until its lease ends.
         let estimate_ms = loss.estimate_ms.filter(|_| !self.has(Ruleset::V13));
-        Some(DataLoss { estimate_ms, ..loss })
+        let (_, status) = self.database(group)?;
+        let is_moved = status.last_primary.as_ref().is_some_and(|(last, _)| last != to);
+        let left_behind = if is_moved { status.left_behind.clone() } else { Vec::new() };
+        Some(DataLoss { estimate_ms, left_behind, ..loss })
     }
 
     fn data_loss_with_lag(&self, group: &GroupName, to: &PlaneName) -> Option<DataLoss> {
@@ -252,7 +255,7 @@ impl Ledger {
                 _ if state.role != DatabaseRole::Standby => {
                     reasons::database_target_no_standby(name, to, &state.role)
                 }
-                Some(lag) if lag > POLLING_LAG_MS && lag * 2 > whole_ms(store.max_loss.span()) => {
+                Some(lag) if lag > usual_lag_ms(store) => {
                     reasons::database_target_behind(name, to, &lag, &store.max_loss)
                 }
                 Some(_) => return None,
@@ -303,6 +306,15 @@ impl Ledger {
     ) -> Option<Reason> {
         let loss = self.data_loss(group, to)?;
         (!loss.is_allowed(self.database(group)?.0)).then(|| describe(&loss, to))
+    }
+}
+
+/// Returns the lag up to which a further store does not keep its group from having a guarantee.
+fn usual_lag_ms(store: &Store) -> u64 {
+    match store.max_loss {
+        MaxLoss::None if store.needs_gateways() => 2 * POLLING_LAG_MS,
+        MaxLoss::None => POLLING_LAG_MS,
+        MaxLoss::AtMost(span) => whole_ms(span) / 2,
     }
 }
 

@@ -97,6 +97,9 @@ pub struct DatabaseStatus {
     /// See [`DatabaseEntry::unconfirmed`]. It ends when that plane follows. Since ruleset 15.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub(crate) unconfirmed: Option<Unconfirmed>,
+    /// What `last_primary` would leave behind. Its reports no longer say that once it has stopped. Since ruleset 15.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub(super) left_behind: Vec<String>,
 }
 
 impl DatabaseStatus {

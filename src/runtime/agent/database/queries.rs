@@ -4,6 +4,7 @@ use std::collections::BTreeSet;
 use std::panic::AssertUnwindSafe;
 use std::sync::atomic::Ordering;
 use std::sync::{Arc, Mutex};
+use std::time::Duration;
 
 use biplane_database::Finding;
 use biplane_io::agent::query_hook;
@@ -11,9 +12,10 @@ use biplane_kernel::lease::limits::MOVE_PREPARED_WITHIN;
 use biplane_kernel::lease::{Agent, AgentInput, HookKind};
 use biplane_model::{DatabaseRole, DatabaseState, Epoch, GroupName, LocalFacts};
 use futures_util::FutureExt as _;
-use tokio::sync::mpsc;
+use tokio::sync::{mpsc, watch};
 use tokio::task::JoinHandle;
 use tokio::time::{sleep, timeout};
+use tokio_util::task::AbortOnDropHandle;
 
 use super::Database;
 use crate::agent::hooks::HookOrder;
@@ -23,14 +25,21 @@ use crate::limits::{
     AGENT_POLL_EVERY, ENGINE_STATE_TIMEOUT, MARK_RETRY, MARK_TIMEOUT, STATE_TIMEOUT,
 };
 
+/// Time for which a reading waits for the first check of what a planned move would leave behind.
+const FIRST_CHECK: Duration = Duration::from_millis(200);
+/// Pause between two such checks.
+const CHECK_AGAIN: Duration = Duration::from_millis(500);
+
 /// The engine's work for a planned move, before that holds users.
 #[derive(Debug)]
 pub(super) struct Preparation {
     /// The log index of the move.
     index: u64,
     task: JoinHandle<()>,
-    /// Whether the engine has said what the move would leave behind.
-    is_checked: bool,
+    /// What the move would leave behind, once the engine has said so.
+    left_behind: watch::Receiver<Option<Vec<Finding>>>,
+    /// Repeats that question beside the readings, because a slow reading ends the guarantee.
+    _checks: AbortOnDropHandle<()>,
 }
 
 impl Database {
@@ -64,28 +73,28 @@ impl Database {
 
     /// Tells a planned move whether the primary's archive works, and what would stay behind. Reviews find both only later.
     async fn answer_catch_up(&self, state: &mut DatabaseState) {
-        let Some(index) = self
-            .cluster()
-            .and_then(|it| it.catch_up)
-            .filter(|_| state.role == DatabaseRole::Primary)
-        else {
+        let Some(index) = self.cluster().and_then(|it| it.catch_up) else {
+            *locked(&self.preparation) = None;
             return;
         };
-        self.begin_preparation(index);
-        let Some(engine) = &self.engine else {
-            state.obeyed = Some(index);
+        if state.role != DatabaseRole::Primary {
             return;
-        };
-        let (failure, left_behind) = tokio::join!(
-            timeout(ENGINE_STATE_TIMEOUT / 3, engine.archive_failure()),
-            timeout(ENGINE_STATE_TIMEOUT / 3, engine.left_behind()),
-        );
-        if let Some(preparation) = &mut *locked(&self.preparation) {
-            preparation.is_checked |= left_behind.is_ok();
-            // The move waits for the standby to reach a position from after its beginning.
-            state.position.take_if(|_| !preparation.is_checked);
         }
-        state.concerns.extend(left_behind.into_iter().flatten().filter_map(Finding::into_concern));
+        let mut checked = self.begin_preparation(index);
+        let archive = async {
+            let Some(engine) = &self.engine else { return Ok(None) };
+            timeout(ENGINE_STATE_TIMEOUT / 3, engine.archive_failure()).await
+        };
+        let first_check =
+            async { drop(timeout(FIRST_CHECK, checked.wait_for(Option::is_some)).await) };
+        let (failure, ()) = tokio::join!(archive, first_check);
+        match checked.borrow().clone() {
+            Some(found) => {
+                state.concerns.extend(found.into_iter().filter_map(Finding::into_concern))
+            }
+            // The move waits for the standby to reach a position from after its beginning.
+            None => state.position = None,
+        }
         match failure {
             Ok(Some(concern)) if !state.concerns.contains(&concern) => {
                 state.concerns.insert(0, concern)
@@ -95,11 +104,20 @@ impl Database {
         }
     }
 
-    fn begin_preparation(&self, index: u64) {
+    /// Returns what the move would leave behind.
+    fn begin_preparation(&self, index: u64) -> watch::Receiver<Option<Vec<Finding>>> {
         let mut preparation = locked(&self.preparation);
-        if preparation.as_ref().is_some_and(|it| it.index == index) {
-            return;
+        if let Some(known) = preparation.as_ref().filter(|it| it.index == index) {
+            return known.left_behind.clone();
         }
+        let (engine, (found, left_behind)) = (self.engine.clone(), watch::channel(None));
+        let _checks = AbortOnDropHandle::new(tokio::spawn(async move {
+            let Some(engine) = engine else { return drop(found.send_replace(Some(Vec::new()))) };
+            loop {
+                found.send_replace(Some(engine.left_behind().await));
+                sleep(CHECK_AGAIN).await;
+            }
+        }));
         let (engine, group) = (self.engine.clone(), self.group.clone());
         let task = tokio::spawn(async move {
             let Some(engine) = engine else { return };
@@ -107,7 +125,8 @@ impl Database {
                 tracing::debug!(%group, %error, "the planned move is not prepared, so its stop may take longer");
             }
         });
-        *preparation = Some(Preparation { index, task, is_checked: false });
+        *preparation = Some(Preparation { index, task, left_behind: left_behind.clone(), _checks });
+        left_behind
     }
 
     /// Returns what the engine knows beside the last state.
@@ -201,7 +220,7 @@ pub(super) fn query_order(
     group: &GroupName,
     hook: HookKind,
     epoch: Option<Epoch>,
-    time: std::time::Duration,
+    time: Duration,
 ) -> HookOrder {
     let reason = if hook == HookKind::Mark { "a drill runs" } else { "its state is read" };
     HookOrder {

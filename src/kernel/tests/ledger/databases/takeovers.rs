@@ -26,6 +26,25 @@ fn primary_with_an_error_can_be_left() {
 }
 
 #[test]
+fn data_that_would_stay_behind_refuses_planned_moves_and_is_named_in_any_other() {
+    let mut book = TestLedger::with_concerns();
+    book.log(vec![Command::Raise { ruleset: 15 }]);
+    let mut report = primary(Some(FIVE_SECONDS), 250);
+    let concern = Concern::new(ConcernKind::Error, "a move would reset carts", "log them");
+    report.state.concerns = vec![Concern { stays_behind: true, ..concern }];
+    book.tell(report);
+    let Outcome::Refused(why) = book.switch(Kind::Planned, "shop", "west") else { panic!() };
+    assert_eq!(
+        why.to_string(),
+        "a planned move would lose data: web on east: a move would reset carts; log them"
+    );
+    let (_, fence) = book.fence_east(Kind::Forced);
+    book.after_fence(fence, server("east", DatabaseRole::Stopped, 100));
+    let loss = book.ledger.data_loss(&group("shop"), &plane("west")).unwrap();
+    assert_eq!(loss.left_behind, ["a move would reset carts"]);
+}
+
+#[test]
 fn older_ruleset_stores_no_concern() {
     let mut book = TestLedger::replicating(Rejoin::Ask);
     book.tell(with_concern(server("west", DatabaseRole::Standby, 90), ConcernKind::Error));
