@@ -2,8 +2,8 @@
 //! and reports what it observes to the controllers.
 //!
 //! It keeps the highest epoch that it has seen for each group, and never returns to an older route.
-//! Without updates it keeps the last route. If connecting fails, it tries the other plane, because
-//! both planes of a shared group may serve.
+//! Without updates it keeps the last route. If connecting fails, it tries the other plane of a shared
+//! group, as far as `link::planes` allows.
 //!
 //! For an exclusive group it connects only to the route's plane, and only while it holds the
 //! group's lease there. The runtime controls this with [`Gateway::open`] and [`Gateway::shut`]. The

@@ -43,7 +43,7 @@ def cluster_file(cases):
         members.a = {{ id = 1, site = "east", member = "{CONTROL}:{MEMBER}", api = "{CONTROL}:{API}", dns = "{CONTROL}:{DNS}" }}
         services.web.endpoints = {{ east = "{CONTROL}:{API}", west = "{CONTROL}:{UNUSED}" }}
         services.web.checks.port = {{ kind = "tcp", interval = "1m" }}
-        groups.shop = {{ services = ["web"], mode = "observe" }}\n"""
+        groups.shop = {{ services = ["web"], mode = "observe", both_planes_write = true }}\n"""
     for n in range(len(cases)):
         upstream = f'{{ east = "{joined(plane("Biplane", n))}", west = "{CONTROL}:{UNUSED}" }}'
         text += f'routes.case{n} = {{ group = "shop", upstream = {upstream} }}\n'

@@ -6,6 +6,11 @@ use super::super::process::until;
 use super::super::world::{EAST, LIMIT, UserOutcome, WEST, World};
 use super::assert_last_was_failover;
 
+/// Lets the gateway, which is in `tcp` mode, try the standby.
+fn without_state(text: String) -> String {
+    text.replacen("[groups.shop]\n", "[groups.shop]\nboth_planes_write = true\n", 1)
+}
+
 /// Sends requests for `span`, and asserts that each one leads to `plane`.
 fn all_good(span: Duration, mut ask: impl FnMut() -> UserOutcome, plane: usize) {
     let began = Instant::now();
@@ -16,7 +21,7 @@ fn all_good(span: Duration, mut ask: impl FnMut() -> UserOutcome, plane: usize) 
 
 #[test]
 fn last_node_keeps_serving_dns_but_cannot_switch() {
-    let mut world = World::steady();
+    let mut world = World::steady_of(without_state);
     world.kill_node(0);
     world.kill_node(1);
     all_good(Duration::from_secs(2), || world.by_dns(2), EAST);
@@ -85,7 +90,7 @@ fn assert_cli_reports_lost_quorum(world: &World) {
 
 #[test]
 fn gateway_avoids_dead_plane_without_controllers_and_failover_follows_later() {
-    let mut world = World::steady();
+    let mut world = World::steady_of(without_state);
     (0..3).for_each(|node| world.kill_node(node));
     all_good(Duration::from_secs(2), || world.through_gateway(), EAST);
     world.kill_plane(EAST);

@@ -171,10 +171,10 @@ async fn unlogged_rows_and_logical_slots_stay_behind_unless_they_are_disposable(
     std::fs::create_dir_all(space.join("lost+found")).unwrap();
     std::fs::set_permissions(
         space.join("lost+found"),
-        std::os::unix::fs::PermissionsExt::from_mode(0),
+        std::os::unix::fs::PermissionsExt::from_mode(0o0),
     )
     .unwrap();
-    super::lab::hand_over(&space);
+    hand_over(&space);
     east.sql(&format!("CREATE TABLESPACE space LOCATION '{}'", space.display())).await;
     assert_eq!(east.engine.left_behind().await, [], "empty tables lose nothing");
 
