@@ -29,7 +29,7 @@ use super::{Files, locked, now};
 /// The room that Btrfs takes for a file beside its content.
 const FILE_BYTES: u64 = 1_024;
 /// A new store with at most this much moves in before its first start, which that delays by seconds.
-const UNASKED: Size = Size { files: 20_000, bytes: 512 << 20 };
+const UNASKED: Size = Size { files: 50_000, bytes: 512 << 20 };
 /// Passes are repeated until one is this short, so that the last is short too.
 const SHORT_PASS: Duration = Duration::from_secs(1);
 const PASSES_MAX: usize = 3;

@@ -38,7 +38,7 @@ def lose_site(deployment, users, strike, chance):
     """Returns the confirmed writes that are missing. The site returns at the end."""
     site = deployment.planes()["app"]
     until("the guarantee", lambda: has_guarantee(deployment))
-    users.patience, users.pause, count = 6, 0.05, len(users.writes)
+    users.patience, users.pause, count = 20, 0.05, len(users.writes)
     with contextlib.ExitStack() as fault:
         # Only the users at that site can be told anything after the strike.
         with entering_at(deployment, site if strike is partition else chance.choice([site, OTHER[site]])):
