@@ -13,7 +13,10 @@ use crate::world::{EAST, LIMIT, WEST, World, get};
 /// Starts a cluster in which `shop` has a gateway and `pay` has none. Both fail over automatically.
 /// The route has no `front_door`, so every request at the gateway is one of the test's.
 fn world() -> World {
-    let edit = |text| cluster(text).replace("mode = \"ask\"", "mode = \"auto\"");
+    let edit = |text| {
+        let text = cluster(text).replace("mode = \"ask\"", "mode = \"auto\"");
+        text.replacen("[groups.shop]\n", "[groups.shop]\nboth_planes_write = true\n", 1)
+    };
     // `biplane init` takes the gateway's address from `front_door`, so it is removed afterwards.
     World::steady_of_prepared(edit, |world| {
         let file = world.file("cluster.toml");

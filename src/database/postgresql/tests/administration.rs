@@ -174,7 +174,7 @@ async fn unlogged_rows_and_logical_slots_stay_behind_unless_they_are_disposable(
         std::os::unix::fs::PermissionsExt::from_mode(0o0),
     )
     .unwrap();
-    hand_over(&space);
+    lab::hand_over(&space);
     east.sql(&format!("CREATE TABLESPACE space LOCATION '{}'", space.display())).await;
     assert_eq!(east.engine.left_behind().await, [], "empty tables lose nothing");
 
