@@ -308,12 +308,20 @@ impl Files {
         if !self.status().fails_to_copy() {
             return Ok(false);
         }
-        let deleted = delete_copies(volume, own.iter())?;
-        // A copy that waits for the standby's return ends now, so the next call deletes its snapshots.
+        let mut deleted = delete_copies(volume, own.iter())?;
+        // A copy that waits for the standby's return ends now.
         self.change(|Status { sending, .. }| {
             (sending.confirmed, sending.quiet_since, sending.is_wanted) = (None, None, true);
             sending.round += 1;
         });
+        drop(changing);
+        // Its snapshots hold the most, and a fast writer fills the rest of the volume within seconds.
+        std::thread::sleep(ROOM_EVERY);
+        let changing = locked(&self.changing);
+        if self.status().fails_to_copy() {
+            let left = pool.copies();
+            deleted.extend(delete_copies(volume, own.iter().filter(|it| left.contains(it)))?);
+        }
         drop(changing);
         if !await_room(volume, &deleted)? {
             return Ok(false);
