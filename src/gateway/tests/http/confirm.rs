@@ -149,7 +149,10 @@ async fn event_waits_for_its_own_confirmation_and_a_download_does_not() {
     assert!(!arrived(&mut user).await.contains("saved"));
     verdict.send(Ok(())).expect("asked");
     let (mut bytes, mut asked) = (Vec::new(), 0);
-    tokio::spawn(async move { application.write_all(&vec![b'x'; 16 << 20]).await });
+    // Closing the socket, with most of the request unread, would reset the connection.
+    let _open = tokio::spawn(async move {
+        application.write_all(&vec![b'x'; 16 << 20]).await.map(|()| application)
+    });
     while bytes.len() < 16 << 20 {
         tokio::select! {
             read = in_time(user.read_buf(&mut bytes)) => assert!(read.expect("the stream") > 0),
