@@ -198,7 +198,7 @@ async fn unlogged_rows_and_logical_slots_stay_behind_unless_they_are_disposable(
 async fn slot_that_nears_the_agents_limit_on_wal_is_an_error_before_it_is_given_up() {
     let Lab { east, .. } = &Lab::new(Style::Plain).await;
     east.sql("SELECT pg_create_physical_replication_slot('backup', true)").await;
-    set(east, &[("wal_keep_size", "0"), ("max_slot_wal_keep_size", "64\tMB")]);
+    set(east, &[("wal_keep_size", "0"), ("max_slot_wal_keep_size", "16\tMB")]);
     let errors = async || reviewed(east, Severity::Error).await;
     let fill = async |segments| {
         for _ in 0..segments {
@@ -207,10 +207,11 @@ async fn slot_that_nears_the_agents_limit_on_wal_is_an_error_before_it_is_given_
         }
     };
     assert!(!errors().await.contains("backup"));
-    fill(4).await;
+    // A segment has 1 MB here.
+    fill(10).await;
     eventually("the alarm", async || errors().await.contains("passed it: backup")).await;
     assert!(!errors().await.contains("backup (given up)"));
-    fill(3).await;
+    fill(8).await;
     east.sql("CHECKPOINT").await;
     assert!(errors().await.contains("backup (given up)"));
 }
