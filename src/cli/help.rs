@@ -23,11 +23,21 @@ const BASIC: &[Section] = &[
     },
     Section {
         title: "Set up",
-        commands: &["demo", "init", "config", "notify", "controller", "gateway", "agent"],
+        commands: &[
+            "demo",
+            "setup",
+            "apply",
+            "init",
+            "config",
+            "notify",
+            "controller",
+            "gateway",
+            "agent",
+        ],
     },
     Section {
         title: "Maintain",
-        commands: &["database", "files", "certificate", "backup", "restore", "upgrade"],
+        commands: &["host", "database", "files", "certificate", "backup", "restore", "upgrade"],
     },
 ];
 
@@ -70,10 +80,7 @@ const GUESSES: &[(&[&str], &str)] = &[
         &["maintenance", "pause", "disable", "stop"],
         "`biplane freeze GROUP` suspends failovers; `biplane evacuate PLANE` empties a plane",
     ),
-    (
-        &["check", "validate", "apply", "reload"],
-        "see `biplane config check` and `biplane config apply`",
-    ),
+    (&["check", "validate", "reload"], "see `biplane config check` and `biplane config apply`"),
     (&["ui", "dashboard"], "`biplane console` prints a link to the web console"),
     (&["version"], "`biplane --version` prints the version"),
 ];

@@ -19,6 +19,7 @@ pub mod demo;
 pub mod exit;
 mod files;
 mod help;
+mod hosts;
 pub mod inspect;
 mod login;
 mod man_pages;
@@ -83,6 +84,13 @@ pub struct GlobalOptions {
 pub enum Command {
     /// Run a demo cluster on this machine and fail one plane
     Demo(demo::DemoArgs),
+    /// Turn three hosts into a cluster, over SSH
+    Setup(Box<hosts::setup::SetupArgs>),
+    /// Make the hosts match the cluster's directory and this program
+    Apply(hosts::apply::ApplyArgs),
+    /// Replace a host that `setup` has installed
+    #[command(subcommand)]
+    Host(hosts::HostCommand),
     /// Create the configuration, keys and first token of a new cluster
     Init(setup::new_cluster::InitArgs),
     /// Run a controller. Or list, replace and move controllers
@@ -255,7 +263,7 @@ pub fn main(args: impl IntoIterator<Item = OsString>) -> ExitCode {
 }
 
 /// Commands that do not contact a cluster. They accept `--dir` like all commands, but their help
-/// omits it. (`init` and `man` have their own directory argument.)
+/// omits it. (`init`, `setup` and `man` have their own directory argument.)
 const WITHOUT_A_CLUSTER: &[&[&str]] = &[
     &["demo"],
     &["observer"],
@@ -304,6 +312,9 @@ fn parse(args: impl IntoIterator<Item = OsString>) -> Result<Cli, clap::Error> {
 fn run(command: Command, context: &Context) -> Result<Exit, Failure> {
     match command {
         Command::Demo(args) => demo::run(args, context),
+        Command::Setup(args) => hosts::setup::run(&args, context),
+        Command::Apply(args) => hosts::apply::run(args, context),
+        Command::Host(command) => hosts::run(&command, context),
         Command::Init(args) => setup::new_cluster::run(args, context),
         Command::Node(args) => serve::node::run(args, context),
         Command::Observer(args) => serve::observer::run(&args),

@@ -70,7 +70,7 @@ pub(super) fn cluster(file: &Path) -> Result<Cluster, Failure> {
 }
 
 /// Builds the error for a failed write to `path`.
-pub(super) fn unwritten(path: &Path, error: &io::Error) -> Failure {
+pub(crate) fn unwritten(path: &Path, error: &io::Error) -> Failure {
     Failure::failed(
         format!("cannot write {}: {error}", path.display()),
         "check the permissions and the free space, then run the command again",

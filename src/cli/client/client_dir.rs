@@ -27,6 +27,11 @@ impl DirSources {
         Self { option, variable: std::env::var_os(VARIABLE), home: std::env::var_os("HOME") }
     }
 
+    pub(crate) fn default_directory(&self) -> Option<PathBuf> {
+        let home = self.home.as_ref().filter(|home| !home.is_empty())?;
+        Some(Path::new(home).join(".config/biplane"))
+    }
+
     /// Returns the first of `--dir`, `$BIPLANE_DIR` and `~/.config/biplane` that is set. It must
     /// contain `client.toml`: a mistyped directory must not fall back to another cluster.
     pub(crate) fn directory(&self) -> Result<PathBuf, Failure> {
@@ -35,8 +40,8 @@ impl DirSources {
             (dir.clone(), "--dir")
         } else if let Some(dir) = filled(&self.variable) {
             (PathBuf::from(dir), "$BIPLANE_DIR")
-        } else if let Some(home) = filled(&self.home) {
-            (Path::new(&home).join(".config/biplane"), "the default")
+        } else if let Some(dir) = self.default_directory() {
+            (dir, "the default")
         } else {
             return Err(Failure::usage(
                 "no directory with client.toml: neither --dir, $BIPLANE_DIR nor $HOME is set",

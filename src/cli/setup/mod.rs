@@ -11,7 +11,7 @@ pub(crate) mod kubernetes;
 pub(crate) mod member_text;
 pub(crate) mod new_cluster;
 pub(crate) mod programs;
-mod public_site;
+pub(crate) mod public_site;
 mod removals;
 pub(crate) mod start_check;
 mod submitted;

@@ -11,13 +11,14 @@ use std::net::{IpAddr, SocketAddr};
 use std::path::Path;
 
 use biplane_config::cluster::domain_name;
+use biplane_model::Address;
 use biplane_net::acme::AccountKey;
 use biplane_net::identity::new_token;
 use biplane_runtime::clock::Clock;
 use biplane_runtime::config::parse_agent;
 
 use super::init::{InitError, InitOptions, InitReport, NewMember, Writer};
-use super::init::{SharedGateway, controller_tables, init_with_tokens};
+use super::init::{SharedGateway, controller_tables, init_with_tokens, template_head};
 use crate::setup::controller_file;
 use application::Application;
 
@@ -25,13 +26,13 @@ const ALERTMANAGER: &str = include_str!("../../../config/alertmanager.yml");
 
 /// The name of a public site, such as `www.example.com`.
 #[derive(Clone, Debug)]
-pub(super) struct SiteAddress {
+pub(crate) struct SiteAddress {
     label: String,
     domain: String,
 }
 
 impl SiteAddress {
-    pub(super) fn parse(text: &str) -> Result<Self, String> {
+    pub(crate) fn parse(text: &str) -> Result<Self, String> {
         if text.contains(['/', ':']) || text.parse::<IpAddr>().is_ok() {
             return Err("write only the DNS name, such as www.example.com".to_owned());
         }
@@ -59,7 +60,7 @@ impl fmt::Display for SiteAddress {
 }
 
 #[derive(Clone, Debug, clap::Args)]
-pub(super) struct SiteOptions {
+pub(crate) struct SiteOptions {
     /// The major version of PostgreSQL on those hosts
     #[arg(long, value_name = "VERSION", default_value_t = 15, value_parser = major_version, requires = "public_site")]
     postgresql: u16,
@@ -74,6 +75,12 @@ pub(super) struct SiteOptions {
     application: Application,
 }
 
+impl SiteOptions {
+    pub(crate) const fn has_acme(&self) -> bool {
+        self.acme
+    }
+}
+
 fn major_version(text: &str) -> Result<u16, &'static str> {
     let major = text.parse().map_err(|_| "write only the major version, such as 15")?;
     if major < 13 { Err("Biplane needs PostgreSQL 13 or later") } else { Ok(major) }
@@ -82,25 +89,33 @@ fn major_version(text: &str) -> Result<u16, &'static str> {
 /// One of the three hosts.
 pub(super) struct Host {
     controller: NewMember,
+    /// Where the other hosts reach it.
     ip: IpAddr,
+    /// Where users reach it.
+    public: IpAddr,
 }
 
 impl Host {
+    fn has_private_network(&self) -> bool {
+        self.ip != self.public
+    }
+
     fn at(&self, port: u16) -> SocketAddr {
         SocketAddr::new(self.ip, port)
     }
 }
 
 /// The layout of a public site.
-pub(super) struct PublicSite {
+pub(crate) struct PublicSite {
     address: SiteAddress,
     hosts: [Host; 3],
     options: SiteOptions,
+    has_alertmanager: bool,
 }
 
 impl PublicSite {
     /// Fails unless the controllers have three addresses at three sites.
-    pub(super) fn new(
+    pub(crate) fn new(
         address: SiteAddress,
         controllers: &[NewMember],
         options: SiteOptions,
@@ -110,7 +125,9 @@ impl PublicSite {
             let lacks = || {
                 format!("controller `{}` has no IP address that users can reach", controller.name)
             };
-            Ok(Host { controller: controller.clone(), ip: ip.ok_or_else(lacks)? })
+            let ip = ip.ok_or_else(lacks)?;
+            let public = controller.dns.as_ref().and_then(Address::socket).map_or(ip, |at| at.ip());
+            Ok(Host { controller: controller.clone(), ip, public })
         };
         let hosts: Vec<Host> = controllers.iter().map(host).collect::<Result<_, String>>()?;
         let hosts: [Host; 3] =
@@ -124,7 +141,7 @@ impl PublicSite {
                 ));
             }
         }
-        let site = Self { address, hosts, options };
+        let site = Self { address, hosts, options, has_alertmanager: true };
         // The agent's own parser judges the units and the paths, before any file is written.
         let checked = parse_agent(Path::new("agent.toml"), &site.agent_file(&site.hosts[0]));
         checked.map_err(|faults| {
@@ -133,12 +150,16 @@ impl PublicSite {
         Ok(site)
     }
 
+    pub(crate) fn without_alertmanager(self) -> Self {
+        Self { has_alertmanager: false, ..self }
+    }
+
     fn planes(&self) -> &[Host] {
         &self.hosts[..2]
     }
 
     /// Writes what `init` writes, and into each controller's directory the other files of its host.
-    pub(super) fn init(&self, options: InitOptions) -> Result<InitReport, InitError> {
+    pub(crate) fn init(&self, options: InitOptions) -> Result<InitReport, InitError> {
         let options = InitOptions { cluster_toml: Some(self.cluster_file(&options)), ..options };
         let (mut secrets, mut tokens) = (Vec::new(), String::new());
         let application = &self.options.application;
@@ -167,7 +188,7 @@ impl PublicSite {
                     .map(|pem| (format!("{name}/acme.key"), pem.trim_end().to_owned())),
             );
         }
-        let report = init_with_tokens(&options, &tokens, SharedGateway::None)?;
+        let report = init_for_hosts(&options, &tokens)?;
         let writer = Writer { dir: &options.dir };
         for (file, secret) in secrets {
             writer.secret(&file, &format!("{secret}\n"))?;
@@ -180,14 +201,13 @@ impl PublicSite {
                 writer.public(&format!("{name}/db.env"), &self.database_variables(host))?;
             }
         }
-        for host in &self.hosts {
-            use_installed_paths(&writer, &host.controller)?;
+        if self.has_alertmanager {
+            writer.public(
+                &format!("{}/alertmanager.yml", self.hosts[2].controller.name),
+                ALERTMANAGER,
+            )?;
         }
-        writer
-            .public(&format!("{}/alertmanager.yml", self.hosts[2].controller.name), ALERTMANAGER)?;
         writer.public("delegation.zone", &self.delegation())?;
-        let unused = options.dir.join("gateway.toml");
-        fs::remove_file(&unused).map_err(|error| writer.fault(unused, error))?;
         let next = vec![format!("biplane config check {}/cluster.toml", options.dir.display())];
         // The file has only notes, which that command prints as such.
         Ok(InitReport { next, warnings: Vec::from_iter(application.warning()), ..report })
@@ -204,9 +224,9 @@ impl PublicSite {
         let [first, second, _] = self.hosts.each_ref().map(|host| &host.controller.site);
         let name_servers: String = (1..)
             .zip(&self.hosts)
-            .map(|(number, host)| format!("\"ns{number}.{zone}\" = [\"{}\"]\n", host.ip))
+            .map(|(number, host)| format!("\"ns{number}.{zone}\" = [\"{}\"]\n", host.public))
             .collect();
-        let (public_name, ip) = (&self.address, |host: &Host| format!("[\"{}\"]", host.ip));
+        let (public_name, ip) = (&self.address, |host: &Host| format!("[\"{}\"]", host.public));
         let (mut gateways, mut addresses) = (String::new(), String::new());
         let leads_to = if self.options.active_gateway_only {
             addresses.extend(
@@ -226,7 +246,13 @@ impl PublicSite {
         let endpoints = |port| self.per_plane(|host| format!("\"{}\"", host.at(port)));
         let application = self.options.application.cluster_tables(first, &common, endpoints);
         let (cluster, controllers) = (&options.cluster, controller_tables(&options.members));
-        let alertmanager = self.hosts[2].at(9093);
+        let mut receiver = String::new();
+        if self.has_alertmanager {
+            let address = self.hosts[2].at(9093);
+            receiver = format!(
+                "\n[notify.alertmanager]\nwebhook = \"http://{address}/api/v2/alerts\"\nalive = \"1m\"\n"
+            );
+        }
         format!(
             r#"# The cluster file: the same on every controller. Guide: docs/guides/production.md
 # Edit it before the first start. Later changes need `biplane config apply`.
@@ -244,19 +270,15 @@ site = "{second}"
 # The name leads to {leads_to}.
 [zones."{zone}".names."{label}.{zone}"]
 group = "app"
-{addresses}
-[notify.alertmanager]
-webhook = "http://{alertmanager}/api/v2/alerts"
-alive = "1m"
-"#
+{addresses}{receiver}"#
         )
     }
 
     /// Returns the keys with which a gateway or an agent reaches the controllers, its own first.
     fn access(&self, host: &Host, token: &str) -> String {
         let others = self.hosts.iter().filter(|it| it.ip != host.ip);
-        let addresses =
-            [host].into_iter().chain(others).filter_map(|it| it.controller.api.as_ref());
+        let api = |it: &Host| Some(it.at(it.controller.api.as_ref()?.port()));
+        let addresses = [host].into_iter().chain(others).filter_map(api);
         let list: Vec<String> = addresses.map(|at| format!("\"{at}\"")).collect();
         format!("controllers = [{}]\nca = \"ca.crt\"\ntoken = \"{token}\"", list.join(", "))
     }
@@ -277,11 +299,15 @@ alive = "1m"
         };
         let to_database =
             if application.moves_as_one() { String::new() } else { database_listeners(host) };
+        let mut public = String::new();
+        if host.has_private_network() {
+            public = format!("public_addresses = [\"{}\"]\n", host.public);
+        }
         format!(
             r#"# The gateway of site {site}. docs/reference/configuration.md explains every key.
 name = "gateway-{site}"
 site = "{site}"
-{access}
+{public}{access}
 data_dir = "/var/lib/biplane-gateway"
 
 [[listen]]
@@ -311,6 +337,10 @@ route = "web"
         let tables = application.agent_tables(host.ip, self.options.postgresql);
         let name = if application.moves_as_one() { "app" } else { "db" };
         let host_name = &host.controller.name;
+        let mut listen = String::new();
+        if host.has_private_network() {
+            listen = format!("listen = \"{}\"\n", host.at(7470));
+        }
         format!(
             r#"# The agent on {site}. docs/reference/configuration.md explains every key.
 name = "{name}-{site}"
@@ -318,7 +348,7 @@ host = "{host_name}"
 plane = "{site}"
 {access}
 data_dir = "/var/lib/biplane-agent"
-{tables}"#
+{listen}{tables}"#
         )
     }
 
@@ -327,12 +357,29 @@ data_dir = "/var/lib/biplane-agent"
         let (SiteAddress { label, domain }, zone) = (&self.address, self.address.zone());
         let mut text = String::new();
         for (number, host) in (1..).zip(&self.hosts) {
-            let kind = if host.ip.is_ipv6() { "AAAA" } else { "A" };
+            let kind = if host.public.is_ipv6() { "AAAA" } else { "A" };
             let _ = writeln!(text, "{zone}. NS ns{number}.{zone}.");
-            let _ = writeln!(text, "ns{number}.{zone}. {kind} {}", host.ip);
+            let _ = writeln!(text, "ns{number}.{zone}. {kind} {}", host.public);
         }
         text + &format!("{label}.{domain}. CNAME {label}.{zone}.\n")
     }
+}
+
+/// Writes the files of three controllers that have no group yet.
+pub(crate) fn init_without_application(options: InitOptions) -> Result<InitReport, InitError> {
+    init_for_hosts(&InitOptions { cluster_toml: Some(template_head(&options)), ..options }, "")
+}
+
+/// Like `init`, for hosts that have the package. Each gateway has its own file and token.
+fn init_for_hosts(options: &InitOptions, tokens: &str) -> Result<InitReport, InitError> {
+    let report = init_with_tokens(options, tokens, SharedGateway::None)?;
+    let writer = Writer { dir: &options.dir };
+    for controller in &options.members {
+        use_installed_paths(&writer, controller)?;
+    }
+    let unused = options.dir.join("gateway.toml");
+    fs::remove_file(&unused).map_err(|error| writer.fault(unused, error))?;
+    Ok(report)
 }
 
 fn database_listeners(host: &Host) -> String {
