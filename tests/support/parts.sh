@@ -250,6 +250,7 @@ part overlap $ALL paired 'build tools' tests/campaign production overlap planned
 part chaos $ALL timed 'build-campaigns tools' tests/campaign chaos 2 40
 part fence $ALL timed 'build-campaigns tools' tests/campaign fence 4
 part files $ALL timed 'build tools' tests/campaign files scenarios --binary "$biplane"
+part hosts $ALL timed 'build tools' tests/campaign hosts changes --binary "$biplane"
 part files-rounds $ALL timed 'build tools' tests/campaign files rounds 4 --binary "$biplane"
 part postgresql $ALL timed 'build tools' tests/campaign databases quick --engine postgresql --seed 1 --binary "$biplane"
 part mysql $ALL timed 'build tools' tests/campaign databases quick --engine mysql --seed 1 --binary "$biplane"
@@ -301,6 +302,8 @@ for application in gitea gitea-sqlite wordpress; do
     part "losses-$application" $CAMPAIGNS alone 'build tools' tests/campaign production $application losses --moves 8 --binary "$biplane"
 done
 part losses-allowed $CAMPAIGNS alone 'build tools' tests/campaign production gitea-sqlite losses 10s --binary "$biplane"
+part hosts-replaced $CAMPAIGNS alone 'build tools' tests/campaign hosts refusals replacements reboot --binary "$biplane"
+part hosts-interrupted $CAMPAIGNS alone 'build tools' tests/campaign hosts interrupted changes replacements --binary "$biplane"
 part long-overlap $CAMPAIGNS alone 'build tools' tests/campaign production overlap 19 --binary "$biplane"
 part flood $CAMPAIGNS alone 'build tools' tests/campaign production flood 120 --binary "$biplane"
 part gitea-hooks $CAMPAIGNS alone 'build tools' tests/campaign production gitea hooks --binary "$biplane"

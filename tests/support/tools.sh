@@ -29,7 +29,7 @@ PACKAGES=(
     python3-psycopg2 python3-pymysql python3-cryptography python3-h2 python3-dnspython certbot pebble tinyproxy-bin
     ansible-core msmtp python3-aiosmtpd prometheus-pushgateway
     openssh-client openssh-server dpkg-dev ca-certificates pgbackrest pgbouncer libnss3-tools rsync git
-    btrfs-progs acl attr mariadb-server-core docker.io podman runc busybox-static
+    wireguard-tools wireguard-go sudo tcpdump btrfs-progs acl attr mariadb-server-core docker.io podman runc busybox-static
 )
 [ "${1-}" != --campaigns ] || PACKAGES+=(firefox-esr golang-go default-jdk-headless python3-requests mediawiki php-fpm php-pgsql php-gd php-intl php-mysql php-xml mariadb-server wordpress python3-grpcio ufw firewalld)
 

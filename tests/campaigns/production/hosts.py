@@ -34,9 +34,9 @@ done
 class Hosts(Sites):
     """The hosts are named by their sites. This process is among the users."""
 
-    def __init__(self, directory, binary, round_trip_ms=ROUND_TRIP_MS):
-        pairs = [*itertools.combinations(ADDRESS, 2), ("users", MOVING_ADDRESS)]
-        super().__init__(directory, dict.fromkeys(pairs, round_trip_ms), ADDRESS, home="users")
+    def __init__(self, directory, binary, round_trip_ms=ROUND_TRIP_MS, address=ADDRESS):
+        pairs = [*itertools.combinations(address, 2), ("users", MOVING_ADDRESS)]
+        super().__init__(directory, dict.fromkeys(pairs, round_trip_ms), address, home="users")
         self.binary = binary
         # When a process or a host was last killed.
         self.struck_at = None

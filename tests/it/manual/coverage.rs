@@ -19,6 +19,8 @@ const KUBERNETES: &str = "run by tests/campaigns/kubernetes/run";
 const STANDBY: &str = "run by tests/campaigns/production/standby.py; the output is not compared";
 const FILES: &str = "tests/campaigns/files runs these commands; the output is not compared";
 const ON_CALL: &str = "run by tests/campaigns/production/on_call.py";
+const HOSTS: &str =
+    "tests/campaigns/production/over_ssh.py runs these commands; the output is not compared";
 const PACKAGE: &str = "run by tests/campaigns/package/run";
 
 /// The blocks that no tour runs: the page, a part of the block's text, and the reason.
@@ -69,6 +71,9 @@ const LISTED: &[(&str, &str, &str)] = &[
     ("docs/quick-start/kubernetes", "-- biplane drill start", KUBERNETES),
     ("docs/quick-start/kubernetes", "scale deployment", KUBERNETES),
     ("docs/quick-start/kubernetes", "delete namespace", KUBERNETES),
+    ("hosts", "biplane setup", HOSTS),
+    ("hosts", "biplane apply", HOSTS),
+    ("hosts", "biplane host replace", HOSTS),
     ("isolation-drills", "# on a and b", STANDBY),
     ("isolation-drills", "$ biplane drill isolate", STANDBY),
     ("isolation-drills", "$ biplane dependencies", STANDBY),

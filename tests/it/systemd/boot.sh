@@ -50,6 +50,9 @@ for node in null:3 zero:5 full:7 random:8 urandom:9; do
     mknod -m 666 "dev/${node%:*}" c 1 "${node#*:}"
 done
 mknod -m 666 dev/tty c 5 0
+# For WireGuard, if the kernel lacks it.
+mkdir dev/net
+mknod -m 600 dev/net/tun c 10 200
 # For the images of the engine `files`. All hosts share the machine's loop devices.
 mknod -m 600 dev/loop-control c 10 237
 for number in $(seq 0 47); do mknod -m 600 "dev/loop$number" b 7 "$number"; done

@@ -1,0 +1,212 @@
+"""`setup`, `apply` and `host replace` on hosts with a real sshd, apt and WireGuard. `tests/campaign` has the usage."""
+
+import argparse
+import json
+import os
+import shutil
+import signal
+import subprocess
+import time
+from collections.abc import Callable
+from pathlib import Path
+
+from pyharness import namespaces, sites
+from pyharness.processes import inside
+from pyharness.steps import binary_or_build, exit_unless_installed, require, run, run_script, until
+from ssh_lab import NAME, PAGER_PORT, SITES, Lab, Users
+
+FIRST = ["east", "west", "third"]
+SETUP = (
+    f"biplane setup prod a=root@{SITES['east']} b=second c=root@{SITES['third']} --notify http://{SITES['users']}:{PAGER_PORT}/hooks/key-of-pager"
+    f" --public-site {NAME} --certificate site.crt --key site.key --port 3000 --units notes --files '/srv/my notes' --no-database"
+)
+# Runs a command of the operator's, and returns its output.
+Run = Callable[[str], str]
+
+
+def listener(unit: str, kind: str, address: str, port: int) -> str:
+    program = f"import socket, time; s = socket.socket(type=socket.{kind}); s.bind(('{address}', {port})); s.type == 1 and s.listen(); time.sleep(1e6)"
+    return f'systemd-run --quiet --unit {unit} python3 -c "{program}"; until ss -Hlntu | grep -q "{address}:{port} "; do sleep 0.1; done'
+
+
+def refusals(lab: Lab) -> None:
+    def refused(cause: str, *expected: str, command: str = SETUP) -> None:
+        before = [lab.changes_on(it) for it in FIRST]
+        message = lab.shell(command, code=1)
+        require(all(it in " ".join(message.split()) for it in expected), f"{cause}: {message}")
+        require([lab.changes_on(it) for it in FIRST] == before, f"{cause}: a host was changed")
+        require(not (lab.dir / "prod").exists() and not list(lab.dir.glob(".prod*")), f"{cause}: files are left")
+        print(f"ok     {cause}: one message, and no change")
+
+    refused("a wrong key", "Permission denied", "`ssh nobody@", command=SETUP.replace("c=root", "c=nobody"))
+    lab.on("third", "mount -t tmpfs -o size=20m none /var/cache")
+    refused("a full disk", "c has 20.00 MiB free", "make room")
+    lab.on("third", "umount /var/cache")
+    lab.on("west", listener("web", "SOCK_STREAM", "0.0.0.0", 80))
+    refused("a taken port", "on b, python3 listens at 0.0.0.0:80", "move it")
+    lab.on("west", "systemctl stop web")
+    lab.drop("oifname third udp dport 7411")
+    refused("a blocked UDP port", "from a to c", "open UDP port 7411")
+    lab.heal()
+
+
+def set_up(lab: Lab, operate: Run) -> None:
+    # As systemd-resolved does.
+    lab.on("east", listener("resolved", "SOCK_DGRAM", "127.0.0.53", 53))
+    began = time.monotonic()
+    told = operate(SETUP)
+    took = time.monotonic() - began
+    require(f"ns2.gslb.example.com. A {SITES['west']}" in told, f"the records are missing: {told}")
+    require(any(it.startswith("/hooks/key-of-pager ") for it in lab.pages), "the receiver has had no test")
+    require("key-of-pager" not in lab.shell("biplane config show"), "the API shows the receiver's key")
+    lab.await_ready()
+    require(lab.shell("biplane apply") == f"the hosts match {lab.dir}/prod\n", "something differs after the setup")
+    for site in FIRST:
+        lab.on(site, "dpkg --verify biplane; test ! -e /var/cache/biplane-setup; test \"$(stat -c %a /etc/wireguard/biplane.conf)\" = 600")
+        until("a backup", lambda site=site: lab.on(site, "ls /var/backups/biplane"))
+    print(f"ok     setup, in {took:.0f} s")
+
+
+def privacy(lab: Lab, users: Users) -> None:
+    recording = lab.dir / "link.pcap"
+    between_planes = f"host {SITES['east']} and host {SITES['west']}"
+    with subprocess.Popen([*inside("hub"), "tcpdump", "-Z", "root", "-Ui", "east", "-w", recording, between_planes], stderr=subprocess.PIPE) as recorder:
+        until("the recording", recording.exists)
+        users.judge("ordinary use")
+        time.sleep(2)
+        recorder.send_signal(signal.SIGTERM)
+    require(recording.stat().st_size > 20_000, "nothing was recorded")
+    require(not any(it in recording.read_bytes() for it in (b"password-of-ann", b"note-", b"HTTP/")), "the link between the planes can be read")
+    # The application listens on all addresses.
+    for site, wanted in ("east", {22, 53, 80, 443, 7400, 3000}), ("west", {22, 53, 80, 443, 7400}), ("third", {22, 53, 7400}):
+        require((found := lab.open_ports(site)) == wanted, f"users reach these ports of {site}: {found}")
+    print("ok     the link cannot be read, and users reach only the intended ports")
+
+
+def change(lab: Lab, users: Users, operate: Run) -> None:
+    lab.on("west", "echo '# mine' >> /etc/biplane/gateway.toml")
+    lab.shell(
+        """for host in a b c; do echo 'keep = 5' > line; sed -i '/^directory = /r line' prod/$host/controller.toml; done
+        for host in a b; do echo 'set_response_headers = { x-new = "yes" }' >> prod/$host/gateway.toml; echo '# new' >> prod/$host/agent.toml; done
+        sed -i '/^mode = /a cooldown = "7s"' prod/cluster.toml
+        echo text > "prod/c/it's \\$(a) file\""""
+    )
+    require("/etc/biplane/gateway.toml was edited on b" in lab.shell("biplane apply", code=1), "the edit was not named")
+    require("on c:" in lab.shell("biplane apply --dry-run --overwrite"), "the dry run shows nothing")
+    lab.on("west", "grep mine /etc/biplane/gateway.toml; test -z \"$(grep keep /etc/biplane/controller.toml)\"")
+    before = lab.on("third", "systemctl show -P MainPID biplane-controller")
+    operate("biplane apply --overwrite")
+    require(lab.on("third", "systemctl show -P MainPID biplane-controller") != before, "the controller was not restarted")
+    require(lab.on("third", "cat /etc/biplane/it*") == "text\n", "the new file is missing")
+    require("7s" in lab.shell("biplane config show"), "the cluster file is not active")
+    require(all("x-new: yes" in users.visit("", "-i", turn=it).stdout for it in (0, 1)), "a gateway has its old settings")
+    users.judge("apply")
+
+
+def upgrade(lab: Lab, users: Users, operate: Run) -> None:
+    program = lab.dir / "bin/biplane"
+    newer = program.read_bytes() + b"another build"
+    program.unlink()
+    program.write_bytes(newer)
+    program.chmod(0o755)
+    operate("biplane apply")
+    for site in FIRST:
+        units = "biplane-controller" + " biplane-gateway biplane-database-agent" * (site != "third")
+        lab.on(site, f"for unit in {units}; do tail -c 20 /proc/$(systemctl show -P MainPID $unit)/exe | grep -qa 'another build'; done")
+    users.judge("an upgrade")
+
+
+def plane(lab: Lab) -> str:
+    found: str = json.loads(lab.shell("biplane status --json || true"))["groups"][0]["plane"]
+    return found
+
+
+def replace_leaving(lab: Lab, users: Users, operate: Run) -> None:
+    lab.await_ready()
+    lab.install_system("spare")
+    told = operate(f"biplane host replace a root@{SITES['spare']}")
+    require(f"ns1.gslb.example.com. A {SITES['spare']}" in told, f"the record is missing: {told}")
+    require(SITES["east"] not in lab.shell("biplane config show"), "the cluster still has the old address")
+    require(lab.open_ports("east") == {22}, "the old host still serves")
+    lab.await_ready()
+    lab.shell("biplane switch app --to east")
+    lab.on("spare", "systemctl is-active notes")
+    users.judge("the replacement of the active host, and a move to the new one")
+
+
+def replace_lost(lab: Lab, users: Users, operate: Run) -> None:
+    lab.await_ready()
+    lab.switch_off("spare")
+    until("the failover", lambda: plane(lab) == "west", every=1)
+    users.judge("the loss of the active host", may_fail=True)
+    with users.lock:
+        # The first host is installed anew, and then the lost one returns.
+        lab.stop("east")
+        lab.install_system("east")
+    operate(f"biplane host replace a root@{SITES['east']}")
+    lab.await_ready()
+    lab.heal()
+    run("ip", "-n", "spare", "link", "delete", "biplane", code=None)
+    lab.boot("spare")
+    time.sleep(10)
+    lab.await_ready()
+    lab.shell("biplane switch app --to east")
+    lab.on("east", "systemctl is-active notes")
+    require(lab.on("spare", "systemctl is-active notes", code=None).strip() != "active", "the application runs on the old host too")
+    users.judge("the replacement of the lost host, and its return")
+
+
+def reboot(lab: Lab, users: Users) -> None:
+    lab.await_ready()
+    lab.on("east", "systemctl --no-block poweroff", code=None)
+    until("the shutdown", lambda: lab.started["east"].poll() is not None)
+    lab.boot("east")
+    lab.await_ready()
+    require(plane(lab) == "west", "the group was not handed over")
+    users.judge("a reboot of the active host")
+
+
+def prove(lab: Lab, parts: list[str]) -> None:
+    operate = lab.interrupted if "interrupted" in parts else lab.shell
+    for site in FIRST:
+        lab.install_system(site)
+    if "refusals" in parts:
+        refusals(lab)
+    set_up(lab, operate)
+    users = Users(lab)
+    privacy(lab, users)
+    if "changes" in parts:
+        change(lab, users, operate)
+        upgrade(lab, users, operate)
+    if "replacements" in parts:
+        replace_leaving(lab, users, operate)
+        replace_lost(lab, users, operate)
+    if "reboot" in parts:
+        reboot(lab, users)
+
+
+def main() -> int:
+    parser = argparse.ArgumentParser(prog="tests/campaign hosts")
+    parser.add_argument("parts", nargs="*", default=["refusals", "changes", "replacements", "reboot"])
+    parser.add_argument("--binary", type=Path)
+    options = parser.parse_args()
+    require(set(options.parts) <= {"refusals", "changes", "replacements", "reboot", "interrupted"}, "see tests/campaign --help")
+    programs = ["/lib/systemd/systemd", "sshd", "sudo", "wg-quick", "wireguard-go", "tcpdump", "btrfs", "dig", "curl", "openssl"]
+    exit_unless_installed(programs + sites.TOOLS, root=True)
+    binary = binary_or_build(options.binary, "release")
+    if not os.environ.get(namespaces.INSIDE):
+        return subprocess.call(namespaces.isolated(*options.parts, "--binary", binary))
+    directory = namespaces.directory_in_memory("hosts")
+    with Lab(directory, binary) as lab:
+        try:
+            prove(lab, options.parts)
+        except BaseException:
+            lab.save_logs()
+            print(f"kept: {directory}")
+            raise
+    shutil.rmtree(directory, ignore_errors=True)
+    return 0
+
+
+if __name__ == "__main__":
+    run_script(main)
