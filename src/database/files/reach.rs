@@ -27,8 +27,9 @@ const JUDGE_EVERY: Duration = Duration::from_secs(2);
 const IDLE_FACTOR: u32 = 200;
 /// A file that is written elsewhere counts once it has lasted this long.
 const LASTING: Duration = Duration::from_secs(5);
-/// Nothing below these outlasts a boot, or is meant to move.
-const PASSING: [&str; 6] = ["/dev", "/proc", "/run", "/sys", "/var/cache", "/var/log"];
+/// Nothing below these outlasts a boot, or is meant to move. Each start of Debian's PHP-FPM writes to dpkg's records.
+const PASSING: [&str; 7] =
+    ["/dev", "/proc", "/run", "/sys", "/var/cache", "/var/lib/dpkg", "/var/log"];
 /// Root's files below these are software or its settings, which each host has.
 const INSTALLED: [&str; 9] =
     ["/bin", "/boot", "/etc", "/lib", "/lib64", "/nix", "/opt", "/sbin", "/usr"];
