@@ -91,7 +91,8 @@ class Lab(Cluster):
         if error:
             say(f"kept: {self.processes.dir}")
         else:
-            shutil.rmtree(self.processes.dir)
+            # An agent's guard outlives it, and records its fence.
+            shutil.rmtree(self.processes.dir, ignore_errors=True)
 
     def start_serving(self, binary, *names):
         """Starts processes and waits until they serve."""
