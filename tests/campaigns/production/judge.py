@@ -84,7 +84,7 @@ class Strike:
         for it in switchovers:
             is_verified = it.get("verification", {}).get("result") == "verified"
             result.expect(is_verified, f"users are served, but the failover of {it['group']} ended: {it['outcome']}")
-        self.judge_orders([it for it in switchovers if it["group"] == "db"])
+        self.judge_orders()
         self.judge_console()
         if is_routine:
             result.expect(not switchovers and not self.alerts, "routine work moved users or raised an alarm")
