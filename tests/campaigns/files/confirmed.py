@@ -61,6 +61,8 @@ class Users:
     def writing(self, rate):
         """Writes arrive at random times, whatever the earlier ones take. The list has their answers at the end."""
         futures, answers, has_ended = [], [], threading.Event()
+        # The gateway may have closed the connections of an earlier run.
+        self.idle = queue.LifoQueue()
 
         def arrive():
             chance, due = random.Random(1), time.monotonic()
