@@ -73,7 +73,7 @@ pub(super) struct Change<'a> {
 }
 
 impl<'a> Change<'a> {
-    /// Shows what differs, and fails if anything stands in the way. Changes nothing.
+    /// Shows what differs, and fails if a check finds an obstacle. Changes nothing.
     pub(super) fn prepare(
         operator: &Operator,
         inventory: &'a Inventory,

@@ -26,7 +26,7 @@ pub(super) struct Inventory {
     pub(super) hosts: BTreeMap<MemberName, Host>,
 }
 
-/// What carries the traffic between the private addresses.
+/// The network that carries the traffic between the private addresses.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "lowercase")]
 pub(super) enum Network {

@@ -11,7 +11,7 @@ use crate::exit::Failure;
 /// The differences of one host.
 pub(super) struct Plan {
     pub(super) install: Install,
-    /// The files that somebody has changed on the host, and that `install` would replace or delete.
+    /// The files that were edited on the host, and that `install` would replace or delete.
     pub(super) edited: Vec<PathBuf>,
     /// One line for each difference.
     pub(super) lines: Vec<String>,

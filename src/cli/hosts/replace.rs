@@ -159,7 +159,7 @@ impl Exchange<'_> {
         checks::refuse(&obstacles)
     }
 
-    /// Moves the groups away from a host that still runs, and stops it. Of a lost one, they must have left by themselves.
+    /// Moves the groups away from a host that still runs, and stops it. If the host is lost, they must have failed over.
     fn release_old_host(&self) -> Result<(), Failure> {
         let (operator, name) = (self.operator, self.name);
         let status: Status = operator.get("/v1/status")?;

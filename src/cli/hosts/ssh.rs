@@ -52,7 +52,7 @@ impl Program {
     }
 }
 
-/// What `ssh` takes to reach a host, such as `root@192.0.2.10` or a name from `~/.ssh/config`.
+/// The argument with which `ssh` reaches a host, such as `root@192.0.2.10` or a name from `~/.ssh/config`.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(try_from = "String")]
 pub(super) struct Destination(String);
@@ -86,7 +86,7 @@ impl fmt::Display for Destination {
 }
 
 impl Destination {
-    /// Returns the address of the host that `ssh` would connect to. Of a name's addresses, one of IPv4 comes first.
+    /// Returns the address of the host that `ssh` would connect to. If a name has several, IPv4 is preferred.
     pub(super) fn address(&self) -> Result<IpAddr, Failure> {
         let settings = Command::new("ssh")
             .args(["-G", "--", &self.0])

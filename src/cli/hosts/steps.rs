@@ -1,4 +1,4 @@
-//! What the operator's program asks of its copy on a host, and the answers. Both are the same build.
+//! The steps that the operator's program sends to its copy on a host, and the answers. Both are the same build.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::fmt;
@@ -66,7 +66,7 @@ impl fmt::Display for Service {
     }
 }
 
-/// What a service needs before it uses the installed files and program. A later one includes the earlier.
+/// The action that a service needs before it uses the installed files and program. A later one includes the earlier.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 pub(super) enum Need {
     Reload,
@@ -132,7 +132,7 @@ impl Survey {
 #[derive(Clone, Debug, Serialize, Deserialize)]
 pub(super) struct InstalledFile {
     pub(super) digest: Digest,
-    /// Whether somebody else has written this content.
+    /// Whether this content differs from all that `apply` has written there.
     pub(super) is_edited: bool,
 }
 

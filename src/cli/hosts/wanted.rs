@@ -1,4 +1,4 @@
-//! What a host should have, read from the cluster's directory.
+//! Reads a host's files, ports and units from the cluster's directory.
 
 use std::collections::BTreeMap;
 use std::fs;

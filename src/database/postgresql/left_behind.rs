@@ -53,7 +53,7 @@ struct Unentered {
     has_pages: bool,
 }
 
-/// What a move would lose, and the operator has not called disposable.
+/// The data that a move would lose, and that the operator has not called disposable.
 #[derive(Default)]
 pub(crate) struct LeftBehind {
     relations: Vec<String>,

@@ -1,6 +1,6 @@
 //! Packs this program as the Debian package `biplane`, and installs it with apt.
 //!
-//! The operator may have only the program, so it carries the package's other files. Of what `config/package/build` packs,
+//! The operator may have only the program, so it carries the package's other files. Unlike `config/package/build`,
 //! it leaves out the manual, the examples and the chart, which nothing on a host reads.
 
 use std::fs::{self, Permissions};

@@ -15,7 +15,7 @@ const FILE: &str = "/var/lib/biplane-host/applied.json";
 #[derive(Debug, Default, Serialize, Deserialize)]
 pub(super) struct Record {
     pub(super) owner: Option<String>,
-    /// A file has several digests while it is being replaced. With any other content, somebody has edited it.
+    /// A file has several digests while it is being replaced. Any other content is an edit made on the host.
     pub(super) files: BTreeMap<PathBuf, BTreeSet<Digest>>,
     pub(super) needs: BTreeMap<Service, Need>,
 }
