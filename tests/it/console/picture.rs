@@ -184,6 +184,8 @@ fn site_and_history(page: &mut Page) {
 fn split_with_broken_path(text: String) -> String {
     let split = "[groups.pay]\nsplit = { east = 70, west = 30 }";
     let text = cluster(text).replace("[groups.pay]", split);
+    // The gateway then falls back to east. Otherwise the switch to west would be undone.
+    let text = text.replacen("[groups.shop]\n", "[groups.shop]\nboth_planes_write = true\n", 1);
     let line = |start: &str| text.lines().find(|it| it.starts_with(start)).unwrap();
     let (upstream, endpoints) = (line("upstream = "), line("endpoints = "));
     let more = (1..=6).map(|number| {
