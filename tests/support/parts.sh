@@ -103,9 +103,16 @@ new_scratch() {
     scratch=$(mktemp -d "$(scratch_root)/biplane-test.XXXX") && chmod 1777 "$scratch" && echo "$scratch"
 }
 
+# yielding COMMAND…: lets a part of the lane `compute` yield to the servers of other parts. Linux shares the cores among sessions
+# first, so its own priority counts only within one.
+yielding() {
+    if [[ ${lanes[$part]} != compute || $level -lt $ALL ]]; then "$@"; return; fi
+    setpriv --pdeathsig KILL setsid --wait sh -c '{ echo 19 >/proc/self/autogroup; } 2>/dev/null; exec "$@"' - "$@"
+}
+
 # with_own_ports COMMAND…: runs it in a network namespace, if we may create one. A user namespace would change who owns files.
 with_own_ports() {
-    if unshare --net ip link set lo up 2>/dev/null; then unshare --net sh -c 'ip link set lo up && exec "$@"' - "$@"; else "$@"; fi
+    if unshare --net ip link set lo up 2>/dev/null; then yielding unshare --net sh -c 'ip link set lo up && exec "$@"' - "$@"; else yielding "$@"; fi
 }
 
 # run_tests PROGRAM THREADS [NAME…]: runs the named tests, or all. With `--failed`, only those that failed.
@@ -150,19 +157,19 @@ processes() {
 
 simulate_seeds() {
     local seeds=(20 20 60 300)
-    "$biplane" simulate --seeds "1..${seeds[level]}"
+    yielding "$biplane" simulate --seeds "1..${seeds[level]}"
 }
 
 simulate_scenarios() {
-    "$biplane" simulate --runs "$((level < CAMPAIGNS ? 2 : 8))" simulations/*.txt
+    yielding "$biplane" simulate --runs "$((level < CAMPAIGNS ? 2 : 8))" simulations/*.txt
 }
 
 # The correct kernel is checked completely. A planted fault counts as found when its counterexample is printed.
 model_check() {
-    "$BIPLANE_PROGRAMS/model" 1800 --quick || return 1
+    yielding "$BIPLANE_PROGRAMS/model" 1800 --quick || return 1
     local mutant found
     for mutant in M41 M42 M43; do
-        found=$("$BIPLANE_PROGRAMS/model" 600 --quick --mutant "$mutant") || return 1
+        found=$(yielding "$BIPLANE_PROGRAMS/model" 600 --quick --mutant "$mutant") || return 1
         grep '^  VIOLATED' <<<"$found" || return 1
     done
 }
@@ -201,8 +208,8 @@ for manifest in src/*/Cargo.toml; do [[ $manifest = src/sim/* ]] || crates+=("$(
 for crate in "${crates[@]}"; do part "build-unit-$crate" $QUICK cargo build build_tests "biplane-$crate" --lib; done
 part build-unit-root $QUICK cargo build build_tests biplane --lib
 part build-benchmarks $CAMPAIGNS cargo build build build --workspace --bench bench
-part lints $LONG cargo '' lints
 part build-released $ALL cargo build tests/campaigns/upgrade/build-released $last_release
+part lints $LONG cargo '' lints
 part doctests $LONG cargo build cargo test "${cargo_options[@]}" --workspace --doc
 part cache $ALL cargo "build-kernel ${crates[*]/#/build-unit-} lints" tests/support/dependencies.sh save
 part rustdoc $CAMPAIGNS cargo '' env RUSTDOCFLAGS='-D warnings' cargo doc --quiet --profile "$profile" --workspace --no-deps
@@ -211,9 +218,9 @@ part seeds $QUICK compute build simulate_seeds
 part kernel $QUICK compute build-kernel crate_tests kernel kernel "$(nproc)"
 for crate in sim kernel; do part "unit-$crate" $QUICK compute "build-unit-$crate" crate_tests $crate "biplane_$crate" "$(nproc)"; done
 part scenarios $ALL compute build simulate_scenarios
-part enumerate $ALL compute build "$biplane" simulate --enumerate --runs "$((level < CAMPAIGNS ? 200 : 2000))"
+part enumerate $ALL compute build yielding "$biplane" simulate --enumerate --runs "$((level < CAMPAIGNS ? 200 : 2000))"
 part model $ALL compute build-campaigns model_check
-part mutants $ALL compute build-campaigns "$built/examples/mutants" 50 --only M1,M3,M8,M19,M24,M27,M35,M42
+part mutants $ALL compute build-campaigns yielding "$built/examples/mutants" 50 --only M1,M3,M8,M19,M24,M27,M35,M42
 
 processes structure $QUICK timed 'config::|exits::|reference::|runner::|tidy::|manual::(coverage|pages)::'
 for crate in "${crates[@]}"; do
@@ -243,9 +250,9 @@ processes chart $LONG timed 'chart::'
 processes other $LONG timed '.'
 
 # These two judge how long users are without service, and how soon an alarm opens.
-part production $ALL alone 'build tools' tests/campaign production quick --binary "$biplane"
+part production $ALL quiet 'build tools' tests/campaign production quick --binary "$biplane"
 part partial $ALL paired 'build tools' tests/campaign production partial quarter-500/small --binary "$biplane"
-part gitea $ALL alone 'build tools' tests/campaign production gitea quick --moves 2 --binary "$biplane"
+part gitea $ALL quiet 'build tools' tests/campaign production gitea quick --moves 2 --binary "$biplane"
 part overlap $ALL paired 'build tools' tests/campaign production overlap planned guard-killed guard-hung program-gone power-loss --binary "$biplane"
 part chaos $ALL timed 'build-campaigns tools' tests/campaign chaos 2 40
 part fence $ALL timed 'build-campaigns tools' tests/campaign fence 4
@@ -254,8 +261,8 @@ part hosts $ALL timed 'build tools' tests/campaign hosts changes --binary "$bipl
 part files-rounds $ALL timed 'build tools' tests/campaign files rounds 4 --binary "$biplane"
 part postgresql $ALL timed 'build tools' tests/campaign databases quick --engine postgresql --seed 1 --binary "$biplane"
 part mysql $ALL timed 'build tools' tests/campaign databases quick --engine mysql --seed 1 --binary "$biplane"
-# Four members with their agents need both cores.
-part patroni $ALL alone 'build tools' tests/campaign databases quick --engine patroni-pairs --seed 1 --binary "$biplane"
+# Four members with their agents need both cores at times.
+part patroni $ALL quiet 'build tools' tests/campaign databases quick --engine patroni-pairs --seed 1 --binary "$biplane"
 part all-patroni $CAMPAIGNS alone 'build tools' tests/campaign databases scenarios --one-lab --engine patroni-pairs --binary "$biplane"
 part upgrade $ALL timed 'build-released tools' upgrade_from $last_release quick
 part files-upgrade $ALL timed 'build-released tools' upgrade_files
@@ -269,10 +276,10 @@ for engine in postgresql mysql; do
 done
 part planted-upgrade $CAMPAIGNS timed 'build-released tools' finds M35 'differs from the majority' upgrade_from $last_release quick
 
-part all-mutants $CAMPAIGNS compute build-campaigns "$built/examples/mutants"
-part comparison $CAMPAIGNS compute build "$biplane" simulate --compare --seeds 1..100
+part all-mutants $CAMPAIGNS compute build-campaigns yielding "$built/examples/mutants"
+part comparison $CAMPAIGNS compute build yielding "$biplane" simulate --compare --seeds 1..100
 part crashes $CAMPAIGNS compute build-benchmarks tests/campaign crashes 20
-part shrink $CAMPAIGNS compute build-campaigns "$built/examples/mutants" --shrink "$logs"
+part shrink $CAMPAIGNS compute build-campaigns yielding "$built/examples/mutants" --shrink "$logs"
 part digests $CAMPAIGNS cargo '' tests/campaign digests
 
 # A full round fails unless the cluster answers 500 requests a second.
