@@ -108,7 +108,7 @@ fn check_identity(
     if !found.has_controller_data && wanted.birth_token.is_none() {
         return Err(Failure::failed(
             format!("{ssh} lacks the data of controller {name}, which has run before"),
-            format!("if that host was installed anew, run `biplane host replace {name} {ssh}`"),
+            format!("if that host was reinstalled, run `biplane host replace {name} {ssh}`"),
         ));
     }
     Ok(())

@@ -58,6 +58,7 @@ pub(super) fn run(args: &ReplaceArgs, context: &Context) -> Result<Exit, Failure
     };
     let public = args.public.map_or_else(|| args.ssh.address(), Ok)?;
     check_public(name, public, before.others(name).map(|(name, host)| (name, host.public)))?;
+    check_nothing_else_changes(&operator, name, public)?;
     let others = before.others(name).map(|(name, host)| (name, &host.ssh));
     let links = fleet::connect(&operator, others.chain([(name, &args.ssh)]))?;
     let peer = before.others(name).next().map_or(public, |(_, host)| host.public);
@@ -81,7 +82,7 @@ pub(super) fn run(args: &ReplaceArgs, context: &Context) -> Result<Exit, Failure
         exchange.release_old_host()?;
         exchange.rewrite_directory()?;
     }
-    // The only doubtful changes are the addresses, and the new gateway does not run yet.
+    // The only changes are the id and the address, and the new gateway does not run yet.
     let confirmed = ApplyArgs::confirmed();
     Change::prepare(&operator, &after, &links, confirmed)?.make(&operator)?;
     operator.command_aloud(&["work", name.as_str(), "--end"])?;
@@ -100,6 +101,44 @@ pub(super) fn run(args: &ReplaceArgs, context: &Context) -> Result<Exit, Failure
         print_json(&serde_json::json!({ "host": name, "public": public, "records": records }))?;
     }
     Ok(Exit::Done)
+}
+
+/// The command activates the cluster file without a question, so that must have no edit of the operator's.
+fn check_nothing_else_changes(
+    operator: &Operator,
+    name: &MemberName,
+    public: IpAddr,
+) -> Result<(), Failure> {
+    let active = operator.until("the controllers", || active_configuration(operator))?;
+    if differs_only_in_host(&active.text, &cluster_text(&operator.dir)?, name, public) {
+        return Ok(());
+    }
+    let file = operator.dir.join(CLUSTER_FILE).display().to_string();
+    Err(Failure::failed(
+        format!("{file} is not the active cluster file, and replacing a host would activate it"),
+        format!(
+            "activate it with `biplane config apply {file}`, or put there what `biplane config show` prints. Nothing was changed"
+        ),
+    ))
+}
+
+/// An interrupted command may have given either file the new id, and the new address in some places.
+fn differs_only_in_host(one: &str, other: &str, name: &MemberName, public: IpAddr) -> bool {
+    let [one, other] = [one, other].map(|text| with_id(text, name, MemberId(1)));
+    let [one, other] = [&one, &other].map(|text| Vec::from_iter(pieces(text, public)));
+    let may_differ = |one: &Piece<'_>, other: &Piece<'_>| {
+        let addresses = [one.word, other.word].map(|it| it.parse::<IpAddr>().ok());
+        addresses.contains(&Some(public)) && !addresses.contains(&None)
+    };
+    let is_same = |(one, other): (&Piece<'_>, &Piece<'_>)| {
+        one.end == other.end && (one.word == other.word || may_differ(one, other))
+    };
+    one.len() == other.len() && one.iter().zip(&other).all(is_same)
+}
+
+fn with_id(cluster_file: &str, name: &MemberName, id: MemberId) -> String {
+    set_controller_value(cluster_file, name.as_str(), "id", &id.to_string())
+        .unwrap_or_else(|| cluster_file.to_owned())
 }
 
 /// Has the new controller's files until `hosts.toml` is written.
@@ -147,14 +186,6 @@ impl Exchange<'_> {
                 )
             };
             obstacles.extend(edited.iter().map(|it| about(it)));
-        }
-        let active = active_configuration(self.operator)?;
-        if active.text != cluster_text(&self.operator.dir)? {
-            obstacles.extend(
-                active
-                    .stranger
-                    .map(|who| format!("{who}: save that as {CLUSTER_FILE} in the directory")),
-            );
         }
         checks::refuse(&obstacles)
     }
@@ -286,10 +317,7 @@ impl Exchange<'_> {
         for file in [CLIENT_FILE, DELEGATION, CLUSTER_FILE] {
             edit(dir, file, |text| with_address(text, old.public, new.public))?;
         }
-        let id = controller.id.to_string();
-        edit(dir, CLUSTER_FILE, |text| {
-            set_controller_value(text, name.as_str(), "id", &id).unwrap_or_else(|| text.to_owned())
-        })?;
+        edit(dir, CLUSTER_FILE, |text| with_id(text, name, controller.id))?;
         self.after.hosts.entry(name.clone()).and_modify(|it| it.controller = controller.id);
         self.after.write(dir)?;
         fs::remove_dir_all(&out).map_err(|error| unwritten(&out, &error))
@@ -343,22 +371,46 @@ fn edit(dir: &Path, file: &str, change: impl Fn(&str) -> String) -> Result<(), F
     authority_dir::replace(dir, &[(file, &change(&reach::read(&dir.join(file))?), SECRET)])
 }
 
+/// A word of a text, and the sign that ends it.
+struct Piece<'a> {
+    word: &'a str,
+    end: &'a str,
+}
+
+/// Cuts a text so that each address of the same version as `like` is one word.
+fn pieces(text: &str, like: IpAddr) -> impl Iterator<Item = Piece<'_>> {
+    let is_end = move |it: char| {
+        !(it.is_ascii_alphanumeric() || it == '.' || it == '-' || (it == ':' && like.is_ipv6()))
+    };
+    text.split_inclusive(is_end).map(move |piece| {
+        let (word, end) = piece.split_at(piece.trim_end_matches(is_end).len());
+        Piece { word, end }
+    })
+}
+
 /// Replaces each `old` that is not just a part of a longer address or name.
 fn with_address(text: &str, old: IpAddr, new: IpAddr) -> String {
-    let is_inner = |it: char| {
-        it.is_ascii_alphanumeric() || it == '.' || it == '-' || (it == ':' && old.is_ipv6())
-    };
-    let (old, new) = (old.to_string(), new.to_string());
-    let renewed = |piece: &str| {
-        let word = piece.trim_end_matches(|it| !is_inner(it));
-        if word == old { piece.replacen(word, &new, 1) } else { piece.to_owned() }
-    };
-    text.split_inclusive(|it| !is_inner(it)).map(renewed).collect()
+    let (old_word, new_word) = (old.to_string(), new.to_string());
+    let renewed = |word| if word == old_word { new_word.as_str() } else { word };
+    pieces(text, old).flat_map(|it| [renewed(it.word), it.end]).collect()
 }
 
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn edit_of_the_operator_is_told_from_a_half_done_replacement() {
+        let active =
+            "[controllers.b]\nid = 2\napi = \"192.0.2.1:7400\"\n[groups.a]\nto = \"192.0.2.2\"\n";
+        let passes = |old, new| {
+            let (name, public) = (MemberName::new("b").unwrap(), "192.0.2.7".parse().unwrap());
+            differs_only_in_host(active, &active.replace(old, new), &name, public)
+        };
+        assert!(passes("id = 2", "id = 4") && passes("192.0.2.1", "192.0.2.7"));
+        assert!(!passes("192.0.2.2", "192.0.2.3") && !passes("7400", "7401"));
+        assert!(!passes("[groups.a]\nto = \"192.0.2.2\"\n", ""));
+    }
 
     #[test]
     fn only_the_whole_address_is_replaced() {
