@@ -10,6 +10,7 @@ use biplane_model::{
     Address, Concern, ConcernKind, DatabaseState, EngineKind, Epoch, LocalFacts, MaxLoss,
     PlaneName, Promotions,
 };
+use tokio::sync::watch;
 
 use crate::files::{Files, FilesSettings};
 use crate::mysql::{Mysql, MysqlSettings};
@@ -69,6 +70,40 @@ pub struct Topology {
     /// Whether `activate` must let no commit be acknowledged without the standby. Only for an engine whose
     /// `local_facts` have offered that. For `follow`, whether such a promotion is about to come.
     pub commits_wait: bool,
+}
+
+/// The ports of the connection over which a primary sends its commits to the standby.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct Ports {
+    pub server: u16,
+    pub client: u16,
+}
+
+#[cfg(test)]
+impl Ports {
+    pub(crate) fn is_connected(self) -> bool {
+        let filter = format!("sport = {} and dport = {}", self.server, self.client);
+        let listed = std::process::Command::new("ss").args(["-Htn", &filter]).output().unwrap();
+        !listed.stdout.is_empty()
+    }
+}
+
+/// What each reading of a primary's state finds out about that connection.
+#[derive(Debug, Default)]
+pub(crate) struct Replication(watch::Sender<Option<Ports>>);
+
+impl Replication {
+    pub(crate) fn watch(&self) -> watch::Receiver<Option<Ports>> {
+        self.0.subscribe()
+    }
+
+    pub(crate) fn is_watched(&self) -> bool {
+        !self.0.is_closed()
+    }
+
+    pub(crate) fn note(&self, ports: Option<Ports>) {
+        self.0.send_if_modified(|known| std::mem::replace(known, ports) != ports);
+    }
 }
 
 /// A failed step. The text says what happened and what to do, and holds no password.
@@ -186,6 +221,11 @@ pub trait Engine: fmt::Debug + Send + Sync {
     /// Returns what the last `state` has found beside the state.
     fn local_facts(&self) -> LocalFacts {
         LocalFacts::default()
+    }
+
+    /// Follows the standby's connection to this primary, as `state` finds it, if the engine can tell.
+    fn replication(&self) -> Option<watch::Receiver<Option<Ports>>> {
+        None
     }
 
     /// Like `fence`, but the site's other servers may go on.

@@ -18,5 +18,7 @@ pub mod postgresql;
 mod replay;
 mod tool;
 
-pub use engine::{Engine, EngineContext, EngineError, EngineSettings, Finding, Severity, Topology};
+pub use engine::{
+    Engine, EngineContext, EngineError, EngineSettings, Finding, Ports, Severity, Topology,
+};
 pub use login::{Login, Tls};

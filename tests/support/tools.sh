@@ -23,7 +23,7 @@ fi
 
 PACKAGES=(
     nginx-light dnsutils dnsperf curl openssl prometheus python3-venv chromium
-    iproute2 nftables libfaketime util-linux gcc libc6-dev systemd passwd xz-utils
+    iproute2 iptables nftables libfaketime util-linux gcc libc6-dev systemd passwd xz-utils
     prometheus-alertmanager unbound haproxy bind9 pdns-server pdns-backend-sqlite3 pdns-recursor jq
     knot sqlite3 bird2 frr exabgp keepalived patroni python3-etcd postgresql samba-ad-dc samba-ad-provision krb5-user
     python3-psycopg2 python3-pymysql python3-cryptography python3-h2 python3-dnspython certbot pebble tinyproxy-bin

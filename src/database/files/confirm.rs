@@ -6,7 +6,7 @@
 use std::time::Duration;
 
 use biplane_model::MaxLoss;
-use tokio::time::{Instant, sleep};
+use tokio::time::{Instant, sleep, timeout};
 
 use super::Files;
 use super::state::{Status, Writes};
@@ -14,6 +14,8 @@ use crate::engine::EngineError;
 
 /// Time for which a response still waits once the application has been stopped. A host that is cut off gets no answer.
 const LAST_COPY_WITHIN: Duration = Duration::from_secs(2);
+/// Time between two looks at what wakes no task, such as a full volume.
+const LOOK_EVERY: Duration = Duration::from_millis(200);
 const STOPPED: &str = "the application was stopped before the standby had its files";
 
 /// The responses that wait for a copy.
@@ -23,6 +25,8 @@ pub(super) struct Confirmations {
     pub(super) waits: Option<bool>,
     /// The last time at which this process made the files the application's.
     pub(super) activated_at: Option<Instant>,
+    /// Whether a gateway has asked this process.
+    pub(super) were_asked_for: bool,
     /// The last ticket that was given, the last that a snapshot covers, and the last that the standby has.
     given: u64,
     taken: u64,
@@ -33,10 +37,6 @@ impl Confirmations {
     /// Returns whether a response waits for a snapshot that has not begun.
     pub(super) const fn need_snapshot(&self) -> bool {
         self.given > self.taken
-    }
-
-    pub(super) const fn were_asked_for(&self) -> bool {
-        self.given > 0
     }
 
     /// Returns the last ticket that a snapshot covers if it begins now.
@@ -62,6 +62,12 @@ impl Status {
         self.confirmations.waits.unwrap_or(!may_lose)
     }
 
+    /// Behind a volume that can make no copy, the database would lag, and so end the guarantee that a failover needs.
+    fn holds_commits(&self) -> bool {
+        let is_broken = self.unwritable.is_some() && self.fails_to_copy();
+        self.is_synchronous() && self.route().is_some() && !is_broken
+    }
+
     /// Returns `None` while the response must wait.
     fn verdict(&self, ticket: u64, answered_at: Instant) -> Option<Result<(), &'static str>> {
         // A power loss or a failover may have taken the write, and no later copy would show that.
@@ -80,9 +86,7 @@ impl Status {
 }
 
 impl Files {
-    /// Waits until a failover would keep all that was written before this call, or until no failover may rely on the
-    /// standby. The application has answered at `answered_at`.
-    pub async fn confirm(&self, answered_at: Instant) -> Result<(), EngineError> {
+    fn take_ticket(&self) -> u64 {
         let (ticket, is_first) = {
             let mut status = self.status();
             let is_first = !status.confirmations.need_snapshot();
@@ -93,6 +97,36 @@ impl Files {
         if is_first {
             self.change(|it| it.sending.is_wanted |= it.confirmations.need_snapshot());
         }
+        ticket
+    }
+
+    /// Like `confirm`, for a database's commits. Most follow no write to a file, and then need no snapshot.
+    pub(super) async fn await_copy(&self) {
+        let (volume, on_standby) = {
+            let status = self.status();
+            if !status.holds_commits() {
+                return;
+            }
+            // While others wait for a copy, a look would only delay theirs.
+            let is_idle = status.confirmations.copied >= status.confirmations.given;
+            (status.source().cloned(), status.sending.on_standby().filter(|_| is_idle))
+        };
+        if let Some((volume, taken)) = volume.zip(on_standby)
+            && let Ok(true) = self.blocking(move |files| files.is_unchanged(&volume, taken)).await
+        {
+            return;
+        }
+        let ticket = self.take_ticket();
+        let may_pass =
+            |it: &Status| (it.confirmations.copied >= ticket || !it.holds_commits()).then_some(());
+        while timeout(LOOK_EVERY, self.until(may_pass)).await.is_err() {}
+    }
+
+    /// Waits until a failover would keep all that was written before this call, or until no failover may rely on the
+    /// standby. The application has answered at `answered_at`.
+    pub async fn confirm(&self, answered_at: Instant) -> Result<(), EngineError> {
+        self.status().confirmations.were_asked_for = true;
+        let ticket = self.take_ticket();
         let gives_up = async {
             self.until(|it| (it.writes != Writes::Open).then_some(())).await;
             sleep(LAST_COPY_WITHIN).await;

@@ -6,7 +6,7 @@
 //! | modules | job |
 //! |---|---|
 //! | `state`, `roles` | what the agent reads, and the changes between source and standby |
-//! | `confirm` | the gateways' responses that wait for a copy |
+//! | `confirm`, `order` | the gateways' responses and a database's commits that wait for a copy |
 //! | `send`, `link`, `pace`, `outgoing`, `receive`, `wire` | a copy, and its connection |
 //! | `stream`, `owners`, `deep`, `staging`, `local` | what a copy needs beside the stream of `btrfs send` |
 //! | `volume`, `backing`, `place`, `pool` | where the files are: the layout, its disk, its mounts and its snapshots |
@@ -23,6 +23,7 @@ mod local;
 mod mirror;
 mod mounts;
 mod moving;
+mod order;
 mod outgoing;
 mod owners;
 mod pace;
@@ -60,6 +61,7 @@ use tokio::sync::watch;
 use tokio::time::Instant;
 
 use crate::engine::{Engine, EngineError, Finding, Severity, Topology};
+pub use order::keep_order;
 pub use requests::ask;
 pub use settings::{CopiedPath, FilesSettings, OwnersBy, is_of_the_host};
 use state::{Attachment, Status, Writes};

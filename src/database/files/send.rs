@@ -81,6 +81,13 @@ impl Default for Deep {
     }
 }
 
+impl Sending {
+    /// Returns the snapshot that the standby is known to have as its newest.
+    pub(super) fn on_standby(&self) -> Option<Taken> {
+        self.arrived.filter(|it| Some(it.copy) == self.confirmed)
+    }
+}
+
 impl From<u64> for Sending {
     fn from(next: u64) -> Self {
         Self { next, is_wanted: true, ..Self::default() }
@@ -113,7 +120,7 @@ impl Status {
         CopyId { time: super::now().0, history, number }
     }
 
-    fn route(&self) -> Option<Route> {
+    pub(super) fn route(&self) -> Option<Route> {
         let entry = self
             .entry
             .as_ref()
@@ -282,8 +289,7 @@ impl Files {
             sending.quiet_since =
                 before.is_some_and(|it| it.changed_in == taken.changed_in).then_some(taken);
             // A request that has changed nothing need not wait for the standby.
-            let on_standby = sending.arrived.filter(|it| Some(it.copy) == sending.confirmed);
-            if on_standby.is_some_and(|it| it.changed_in == taken.changed_in) {
+            if sending.on_standby().is_some_and(|it| it.changed_in == taken.changed_in) {
                 confirmations.note_copied(ticket);
             }
         });

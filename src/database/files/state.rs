@@ -51,6 +51,8 @@ pub(super) enum Topic {
     Upkeep,
     Room,
     Reach,
+    /// For the database at this place among the group's stores.
+    Order(usize),
 }
 
 #[derive(Debug, Default)]

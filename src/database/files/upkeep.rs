@@ -98,7 +98,7 @@ impl Files {
         if is_unsealed && let Ok(_moving) = self.moving.try_lock() {
             self.seal(&volume)?;
         }
-        let (has_gateway, clock) = (self.status().confirmations.were_asked_for(), now().0);
+        let (has_gateway, clock) = (self.status().confirmations.were_asked_for, now().0);
         // Both hosts' clocks must run ahead before that deletes a set.
         let now = volume.pool.newest().map_or(0, |it| it.time.min(clock));
         volume.pool.change(|record| {

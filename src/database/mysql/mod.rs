@@ -41,12 +41,15 @@ use std::time::Duration;
 
 use async_trait::async_trait;
 use biplane_model::{DatabaseState, Epoch, LocalFacts};
+use tokio::sync::watch;
 
 use self::fence::Haste;
 use self::record::RecordFile;
 use self::session::{Failure, Purpose, Session};
 pub use self::settings::{LocalServer, MysqlSettings, Start};
-use crate::engine::{Engine, EngineContext, EngineError, Finding, Scope, Topology};
+use crate::engine::{
+    Engine, EngineContext, EngineError, Finding, Ports, Replication, Scope, Topology,
+};
 
 /// The pause between two looks at something that a step waits for.
 const POLL: Duration = Duration::from_millis(20);
@@ -66,6 +69,7 @@ pub(crate) struct Mysql {
     is_closed: AtomicBool,
     /// Whether it had the plugin for commits that wait, when a step last looked.
     has_semisync: AtomicBool,
+    replication: Replication,
 }
 
 impl Mysql {
@@ -82,6 +86,7 @@ impl Mysql {
             is_open: AtomicBool::new(false),
             is_closed: AtomicBool::new(false),
             has_semisync: AtomicBool::new(false),
+            replication: Replication::default(),
         }
     }
 
@@ -144,6 +149,10 @@ impl Engine for Mysql {
             && self.record.read().is_ok_and(|it| it.writer != self.process_id());
         let can_begin_synchronous = self.has_semisync.load(Ordering::SeqCst);
         LocalFacts { awaits_opening, can_begin_synchronous, ..LocalFacts::default() }
+    }
+
+    fn replication(&self) -> Option<watch::Receiver<Option<Ports>>> {
+        Some(self.replication.watch())
     }
 
     fn has_process(&self) -> Option<bool> {

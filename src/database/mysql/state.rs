@@ -13,7 +13,7 @@ use super::record::{Phase, Record, Source};
 use super::session::{Cause, Failure, Purpose, Session};
 use super::snapshot::{Channel, Snapshot};
 use super::{Mysql, clone, concerns, semisync};
-use crate::engine::EngineError;
+use crate::engine::{EngineError, Ports};
 use crate::login::LoginRenewal;
 use crate::replay::ReplayWatch;
 
@@ -49,6 +49,9 @@ impl Mysql {
             let writer = self.process_id();
             // Without the record, a maintenance takes any read-only primary for a restarted one.
             self.record.update(|record| record.writer = writer).ok();
+        }
+        if !is_open {
+            self.replication.note(None);
         }
         let mut state = read.unwrap_or_else(|failure| self.state_without_answer(failure));
         let record = match self.record.read() {
@@ -127,6 +130,9 @@ impl Mysql {
         } else {
             writer_state(&mut session, snapshot).await?
         };
+        if state.role == DatabaseRole::Primary && self.replication.is_watched() {
+            self.replication.note(ports_of_standby(&mut session).await?);
+        }
         if !(state.streaming && watch.login.is_due()) {
             watch.session = Some(session);
         }
@@ -215,6 +221,16 @@ impl Mysql {
         let source = Source { uuid: source.uuid.clone(), inherited };
         self.record.update(|record| record.source = Some(source.clone()))
     }
+}
+
+/// Other programs may read the binary log too, but the standby logs in as the agent does.
+async fn ports_of_standby(session: &mut Session) -> Result<Option<Ports>, Failure> {
+    let query = "SELECT @@port AS server, SUBSTRING_INDEX(HOST, ':', -1) AS client \
+        FROM information_schema.PROCESSLIST WHERE COMMAND LIKE 'Binlog Dump%' \
+        ORDER BY USER = SUBSTRING_INDEX(USER(), '@', 1) DESC, ID DESC LIMIT 1";
+    let rows = session.rows(query).await?;
+    let port = |name| rows.first()?.text(name).parse().ok();
+    Ok(port("server").zip(port("client")).map(|(server, client)| Ports { server, client }))
 }
 
 /// Returns the state of a primary, or of a server that was one.

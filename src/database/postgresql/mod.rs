@@ -59,13 +59,15 @@ use std::time::Duration;
 
 use async_trait::async_trait;
 use biplane_model::{Concern, DatabaseState, Epoch, LocalFacts};
-use tokio::sync::Mutex;
+use tokio::sync::{Mutex, watch};
 use tokio::time::Instant;
 
 use self::record::Records;
 use self::state::Observer;
 use self::timeline::Lsn;
-use crate::engine::{Engine, EngineContext, EngineError, Finding, Scope, Topology};
+use crate::engine::{
+    Engine, EngineContext, EngineError, Finding, Ports, Replication, Scope, Topology,
+};
 use crate::login::Login;
 
 pub(crate) use self::layout::directories_of;
@@ -124,6 +126,7 @@ struct Server {
     hangs: AtomicBool,
     /// The position that the standby had confirmed at the last reading, or 0.
     confirmed: AtomicU64,
+    replication: Replication,
 }
 
 impl Server {
@@ -161,6 +164,7 @@ impl Postgresql {
             is_left_to_drain: AtomicBool::new(false),
             hangs: AtomicBool::new(false),
             confirmed: AtomicU64::new(0),
+            replication: Replication::default(),
         }))
     }
 }
@@ -210,6 +214,10 @@ impl Engine for Postgresql {
 
     async fn review(&self, topology: &Topology) -> Vec<Finding> {
         self.0.preflight(topology, Scope::Own).await
+    }
+
+    fn replication(&self) -> Option<watch::Receiver<Option<Ports>>> {
+        Some(self.0.replication.watch())
     }
 
     fn has_process(&self) -> Option<bool> {

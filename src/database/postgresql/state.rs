@@ -16,7 +16,7 @@ use super::synchronous::STANDBY_NAME;
 use super::timeline::{Lineage, Lsn};
 use super::wal::Segment;
 use super::{Result, Server, concerns, start};
-use crate::engine::EngineError;
+use crate::engine::{EngineError, Ports};
 use crate::login::LoginRenewal;
 use crate::replay::ReplayWatch;
 
@@ -37,6 +37,9 @@ const PROGRESS: &str = "
            EXISTS (SELECT FROM pg_stat_wal_receiver WHERE status = 'streaming') AS streaming,
            (SELECT min(flush_lsn) FROM pg_stat_replication
              WHERE application_name = 'biplane_standby' AND state = 'streaming') AS confirmed,
+           (SELECT client_port FROM pg_stat_replication WHERE application_name = 'biplane_standby'
+             ORDER BY backend_start DESC LIMIT 1) AS client_port,
+           current_setting('port') AS server_port,
            current_setting('synchronous_standby_names') AS waits_for,
            standby
       FROM pg_is_in_recovery() AS standby";
@@ -53,6 +56,7 @@ pub(super) struct Progress {
     waits_for_standby: bool,
     /// The end of the WAL that a primary's standby has on its disk.
     confirmed: Option<Lsn>,
+    replication: Option<Ports>,
 }
 
 /// The connection and the scan, which are kept between readings to make them cheap.
@@ -106,6 +110,9 @@ impl Server {
             Ok(Err(error)) => noted(DatabaseRole::Unknown, error.0),
             Err(_) => noted(DatabaseRole::Unresponsive, "PostgreSQL did not answer in time"),
         };
+        if state.role != DatabaseRole::Primary {
+            self.replication.note(None);
+        }
         match self.records.load::<Comparison>() {
             Ok(Some(comparison)) => {
                 if comparison.waits && state.role == DatabaseRole::Stopped {
@@ -183,6 +190,7 @@ impl Server {
         };
         let progress = self.progress(&session).await?;
         self.confirmed.store(progress.confirmed.map_or(0, |it| it.0), Ordering::SeqCst);
+        self.replication.note(progress.replication);
         let waits = progress.waits_for_standby && !progress.standby;
         let concerns = if progress.standby {
             Vec::from_iter(replay_concern(&session, &progress, &mut observer.replay).await)
@@ -218,6 +226,7 @@ impl Server {
             Some(timeline) => self.lineage(timeline)?,
             None => self.standby_lineage(position)?,
         };
+        let ports = row.get("server_port").ok().zip(row.get("client_port").ok());
         Ok(Progress {
             standby,
             lineage,
@@ -226,6 +235,7 @@ impl Server {
             streaming: standby && row.is("streaming"),
             waits_for_standby: row.text("waits_for") == STANDBY_NAME,
             confirmed: row.get("confirmed").ok(),
+            replication: ports.map(|(server, client)| Ports { server, client }),
         })
     }
 

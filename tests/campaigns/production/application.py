@@ -10,6 +10,7 @@ import time
 from dataclasses import dataclass
 from pathlib import Path
 
+import commits
 import long_run
 import losses
 import pauses
@@ -213,6 +214,8 @@ def prove(deployment, name, moves, words):
     if words == ["hooks"]:
         stores.hooks(deployment)
         return True
+    if words == ["commits"]:
+        return commits.measure(deployment)
     users = application.users(deployment)
     if words[:1] == ["long"]:
         return long_run.prove(deployment, users, int(*words[1:] or [7200]))
@@ -226,6 +229,7 @@ def prove(deployment, name, moves, words):
     written_elsewhere(deployment)
     site_loss(deployment, users)
     if name == "gitea":
+        commits.row_waits_for_its_file(deployment)
         if not is_quick:
             slow_upload(deployment, users)
             broken_standby(deployment, users)

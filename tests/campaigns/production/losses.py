@@ -97,8 +97,6 @@ def prove(deployment, users, rounds, max_loss=None):
         require(lost, f"with max_loss = {max_loss}, the check has found no loss")
         print(f"ok     with max_loss = {max_loss}, {lost} confirmed writes are missing")
         return True
-    # A database with an engine of its own can have the row of an upload whose response was still waiting for the file.
-    has_engine = len(deployment.get("/v1/groups/app")["database"]["stores"]) > 1
-    require(has_engine or not users.without_file, f"rows name missing files: {users.without_file}")
-    print(f"ok     {rounds} losses of the active site: all {len(users.writes) - before} confirmed writes are there; {len(users.without_file)} unconfirmed rows lack their file")
+    require(not users.without_file, f"rows name missing files: {users.without_file}")
+    print(f"ok     {rounds} losses of the active site: all {len(users.writes) - before} confirmed writes are there, and each row has its file")
     return True

@@ -213,7 +213,9 @@ async fn synchronous_commits_wait_and_no_fence_acknowledges_them() {
     assert!(!east.engine.state().await.synchronous, "the default timeout falls back");
     east.engine.set_synchronous(true).await.unwrap();
     east.insert([1]).await;
+    let replication = east.engine.replication().unwrap();
     assert!(east.engine.state().await.synchronous && west.covers(&east).await);
+    assert!(replication.borrow().unwrap().is_connected());
 
     west.sql("STOP REPLICA IO_THREAD").await;
     let commit = hanging(2).await;

@@ -307,6 +307,8 @@ async fn synchronous_commits_wait_until_released_and_block_no_step() {
     east.engine.set_synchronous(true).await.unwrap();
     east.insert(1).await;
 
+    east.state().await;
+    assert!(east.engine.replication().unwrap().borrow().unwrap().is_connected());
     let sender = east.cut_replication().await;
     let mut commit = Box::pin(east.insert(1));
     assert!(timeout(Duration::from_millis(700), &mut commit).await.is_err());

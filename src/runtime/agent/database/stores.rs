@@ -5,7 +5,7 @@ use std::path::{Path, PathBuf};
 use std::sync::{Arc, Mutex};
 
 use async_trait::async_trait;
-use biplane_database::files::{Application, Files, StoreEntry};
+use biplane_database::files::{Application, Files, StoreEntry, keep_order};
 use biplane_database::{Engine, EngineContext, EngineError, EngineSettings, Finding, Topology};
 use biplane_kernel::lease::{FilesReply, HookKind, LeaseEntry, Rejoin, StoreReport, StoreReports};
 use biplane_model::{
@@ -131,10 +131,13 @@ impl Stores {
         self.members.iter().any(|it| it.can(hook))
     }
 
-    /// Sends and receives files, until the future is dropped.
+    /// Sends and receives files, ahead of the databases' commits, until the future is dropped.
     pub(super) async fn copy_files(&self, application: &Arc<dyn Application>) {
-        join_all(self.files().map(|(_, files)| Arc::clone(files).run(Arc::clone(application))))
-            .await;
+        let files = Vec::from_iter(self.files().map(|(_, it)| Arc::clone(it)));
+        let copies = files.iter().map(|it| Arc::clone(it).run(Arc::clone(application)));
+        let orders = (self.members.iter().enumerate())
+            .filter_map(|(place, it)| Some(keep_order(&files, place, it.engine.replication()?)));
+        tokio::join!(join_all(copies), join_all(orders));
     }
 
     /// Checks that the application can start on its files.
