@@ -184,6 +184,10 @@ upgrade_files() {
     tests/campaign files upgrade --old "$(tests/campaigns/upgrade/build-released 18fb335a)" --binary "$biplane"
 }
 
+take_hosts_over() {
+    tests/campaign hosts --old "$(tests/campaigns/upgrade/build-released 18fb335a)" --binary "$biplane"
+}
+
 # finds MUTANT FINDING COMMAND…: passes if a campaign fails, with this finding, when every process has the planted fault.
 finds() {
     local output
@@ -310,6 +314,7 @@ for application in gitea gitea-sqlite wordpress; do
 done
 part losses-allowed $CAMPAIGNS alone 'build tools' tests/campaign production gitea-sqlite losses 10s --binary "$biplane"
 part hosts-replaced $CAMPAIGNS alone 'build tools' tests/campaign hosts refusals replacements reboot --binary "$biplane"
+part hosts-taken-over $CAMPAIGNS alone 'build-released tools' take_hosts_over
 part hosts-interrupted $CAMPAIGNS alone 'build tools' tests/campaign hosts interrupted changes replacements --binary "$biplane"
 part long-overlap $CAMPAIGNS alone 'build tools' tests/campaign production overlap 19 --binary "$biplane"
 part flood $CAMPAIGNS alone 'build tools' tests/campaign production flood 120 --binary "$biplane"

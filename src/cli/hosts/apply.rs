@@ -3,7 +3,6 @@
 //! Each host records what its services still need, so a command that is repeated goes on where the last one stopped.
 
 use std::collections::BTreeMap;
-use std::fs;
 
 use biplane_api::ConfigBody;
 use biplane_kernel::controller::{MemberChanges, Status};
@@ -13,9 +12,8 @@ use super::fleet::{self, Links, Machine, together};
 use super::inventory::Inventory;
 use super::plan::{Plan, verb};
 use super::steps::{Need, Service, Step};
-use super::wanted::{CLUSTER_FILE, birth_token_file, cluster_text};
+use super::wanted::{CLUSTER_FILE, cluster_text, forget_birth_token};
 use super::{Operator, checks, word};
-use crate::certificate::authority_dir::unwritten;
 use crate::exit::{Exit, Failure};
 use crate::setup::config::text_of;
 use crate::{Context, print_json};
@@ -155,14 +153,8 @@ impl<'a> Change<'a> {
             operator.say(&format!("{name}: installing"));
             link.take::<()>(&Step::Install(plan.install))
         })?;
-        // Before a controller's first start, so that no second host can ever start under its id.
-        for Machine { name, .. } in
-            self.machines.iter().filter(|it| it.wanted.birth_token.is_some())
-        {
-            let token = birth_token_file(&operator.dir, name);
-            let removed = fs::remove_file(&token).and_then(|()| biplane_files::sync_parent(&token));
-            removed.map_err(|error| unwritten(&token, &error))?;
-        }
+        // This comes before a controller's first start.
+        self.machines.iter().try_for_each(|it| forget_birth_token(&operator.dir, it.name))?;
         let machines = fleet::survey(&operator.dir, self.inventory, self.links)?;
         refresh_each(operator, &machines, Service::Network)?;
         if let Some(blocked) = checks::private_way(&machines)?.pop() {

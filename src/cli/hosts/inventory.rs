@@ -11,6 +11,7 @@ use super::ssh::Destination;
 use crate::certificate::authority_dir::{self, PUBLIC};
 use crate::client::reach;
 use crate::exit::Failure;
+use crate::setup::new_cluster::entropy;
 
 pub(super) const FILE: &str = "hosts.toml";
 pub(super) const API_PORT: u16 = 7400;
@@ -46,6 +47,10 @@ pub(super) struct Host {
 }
 
 impl Inventory {
+    pub(super) fn new(network: Network, hosts: BTreeMap<MemberName, Host>) -> Self {
+        Self { id: hex::encode(&entropy(4)[..4]), network, hosts }
+    }
+
     pub(super) fn read(dir: &Path) -> Result<Self, Failure> {
         let file = dir.join(FILE);
         if !file.exists() {
@@ -54,7 +59,7 @@ impl Inventory {
                     "{} has no {FILE}, so its hosts were not set up by `biplane setup`",
                     dir.display()
                 ),
-                "copy its files to the hosts yourself. `biplane config apply` activates a cluster file",
+                "name them once with `biplane setup DIR NAME=HOST…`, or use `biplane config apply` for the cluster file alone",
             ));
         }
         let next = "docs/guides/hosts.md explains its keys";

@@ -10,11 +10,14 @@ mod inventory;
 mod on_host;
 mod plan;
 mod probe;
+pub(crate) mod ready;
 mod receiver;
+mod records;
 mod replace;
 pub(crate) mod setup;
 mod ssh;
 mod steps;
+mod take_over;
 mod wanted;
 mod wireguard;
 

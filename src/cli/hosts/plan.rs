@@ -6,6 +6,7 @@ use super::fleet::Machine;
 use super::inventory::Inventory;
 use super::ssh::{Destination, Program};
 use super::steps::{Digest, Install, Need, Service, Survey};
+use super::take_over;
 use crate::exit::Failure;
 
 /// The differences of one host.
@@ -31,9 +32,11 @@ impl Plan {
             lines.push(format!("install biplane {version}{}", instead.unwrap_or_default()));
             install.package = Some(version);
         }
-        let is_needed = |package: &&String| match package.starts_with("wireguard") {
-            true => wanted.has(Service::Network),
-            false => package.as_str() != "btrfs-progs" || wanted.copies_files,
+        let is_needed = |package: &&String| match package.as_str() {
+            "wireguard-tools" | "wireguard-go" => wanted.has(Service::Network),
+            "btrfs-progs" => wanted.copies_files,
+            "iptables" => wanted.copies_files && wanted.has_database,
+            _ => true,
         };
         install.other_packages = found.lacking_packages.iter().filter(is_needed).cloned().collect();
         lines.extend(install.other_packages.iter().map(|it| format!("install {it}")));
@@ -50,7 +53,7 @@ impl Plan {
                     lines.push(format!("change {}", path.display()));
                     edited.extend(old.is_edited.then(|| path.clone()));
                 }
-                None if found.owner.is_none() => added += 1,
+                None if !found.has_controller_data => added += 1,
                 None => lines.push(format!("add {}", path.display())),
             }
             install.write.insert(path.clone(), file.clone());
@@ -101,7 +104,9 @@ fn check_identity(
     owner: &str,
 ) -> Result<(), Failure> {
     let ssh = &host.ssh;
-    if found.owner.as_deref() != Some(owner) {
+    let key = wanted.files.get(&take_over::key_on_host());
+    let is_taken_over = key.is_some_and(|it| take_over::has_controller(found, &it.bytes));
+    if found.owner.as_deref() != Some(owner) && !is_taken_over {
         check_unused(ssh, found)?;
     }
     // A controller that has forgotten its votes could elect a second leader.

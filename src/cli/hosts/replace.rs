@@ -58,6 +58,15 @@ pub(super) fn run(args: &ReplaceArgs, context: &Context) -> Result<Exit, Failure
     };
     let public = args.public.map_or_else(|| args.ssh.address(), Ok)?;
     check_public(name, public, before.others(name).map(|(name, host)| (name, host.public)))?;
+    if old.private == old.public && public != old.public {
+        return Err(Failure::failed(
+            format!(
+                "the cluster has no private network, so the new host needs the address {}",
+                old.public
+            ),
+            "give it that address, or follow docs/guides/backup-and-recovery.md. Nothing was changed",
+        ));
+    }
     check_nothing_else_changes(&operator, name, public)?;
     let others = before.others(name).map(|(name, host)| (name, &host.ssh));
     let links = fleet::connect(&operator, others.chain([(name, &args.ssh)]))?;

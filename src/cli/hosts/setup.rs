@@ -16,7 +16,7 @@ use super::probe::on_all_addresses;
 use super::receiver::{self, Receiver};
 use super::ssh::Destination;
 use super::wanted::CLUSTER_FILE;
-use super::{Operator, wireguard};
+use super::{Operator, take_over, wireguard};
 use crate::certificate::authority_dir::{self, PUBLIC, SECRET, unwritten};
 use crate::client::client_dir::DirSources;
 use crate::client::reach;
@@ -36,7 +36,7 @@ pub(super) const DELEGATION: &str = "delegation.zone";
 /// Arguments of `biplane setup`.
 #[derive(Debug, clap::Args)]
 pub struct SetupArgs {
-    /// Directory for the cluster's files and keys. It must be missing or empty, unless you repeat the command
+    /// Directory for the cluster's files and keys. Missing or empty for a new cluster, or that of a cluster that you have set up by hand
     #[arg(value_name = "DIR")]
     dir: PathBuf,
     /// Three hosts at three sites, each as NAME=USER@HOST or NAME=ALIAS from ~/.ssh/config. The first two are the planes
@@ -95,6 +95,8 @@ pub(crate) fn run(args: &SetupArgs, context: &Context) -> Result<Exit, Failure> 
     let operator = Operator { dir: args.dir.clone(), json: context.shared.json };
     if args.dir.join(inventory::FILE).exists() {
         repeat(args, &operator)?;
+    } else if args.dir.join(CLUSTER_FILE).exists() {
+        return adopt(args, &operator);
     } else {
         begin(args, &operator)?;
     }
@@ -145,6 +147,22 @@ fn repeat(args: &SetupArgs, operator: &Operator) -> Result<(), Failure> {
     operator.say(&format!("{dir} exists, so its files count, and not the options"));
     let links = fleet::connect(operator, args.destinations())?;
     Change::prepare(operator, &inventory, &links, ApplyArgs::default())?.make(operator)
+}
+
+/// The first `apply` may be an upgrade, for which the operator chooses the time.
+fn adopt(args: &SetupArgs, operator: &Operator) -> Result<Exit, Failure> {
+    let dir = args.dir.display();
+    operator.say(&format!("{dir} has a cluster, so its files count, and not the options"));
+    take_over::run(operator, &args.destinations().collect())?;
+    let option = if make_default(&args.dir) { String::new() } else { format!(" --dir {dir}") };
+    operator.say(&format!(
+        "\nThe hosts are in {dir}/{}. They and their network have not changed.\n\nnext: biplane{option} apply --dry-run",
+        inventory::FILE
+    ));
+    if operator.json {
+        print_json(&serde_json::json!({ "dir": args.dir }))?;
+    }
+    Ok(Exit::Done)
 }
 
 /// The directory appears whole, and only after all checks have passed.
@@ -249,7 +267,7 @@ fn inventory_of(
             },
         );
     }
-    Ok(Inventory { id: hex::encode(&entropy(4)[..4]), network, hosts })
+    Ok(Inventory::new(network, hosts))
 }
 
 fn write_files(args: &SetupArgs, inventory: &Inventory, dir: &Path) -> Result<(), Failure> {
@@ -333,7 +351,7 @@ fn conclude(args: &SetupArgs, operator: &Operator) -> Result<Exit, Failure> {
         .contains(&format!("[notify.{}]", receiver::NAME));
     if has_receiver {
         operator.command(&["notify", "test", receiver::NAME]).map_err(|failure| Failure {
-            next: format!("the cluster runs, but nobody would be paged. Correct [notify.{}] in {dir}, and repeat the command", receiver::NAME),
+            next: format!("the cluster runs, but its alarms would reach no one. Correct [notify.{}] in {dir}, and repeat the command", receiver::NAME),
             ..failure
         })?;
         operator.say("the receiver has accepted a test from each controller");
@@ -343,7 +361,7 @@ fn conclude(args: &SetupArgs, operator: &Operator) -> Result<Exit, Failure> {
         "\nThe cluster runs. Keep {dir} safe: it has all keys, and the hosts' files."
     ));
     if !has_receiver {
-        operator.say("warning: without a receiver, nobody is paged: see docs/guides/alerting.md");
+        operator.say("`ready` fails until the cluster has a receiver: see docs/guides/alerting.md");
     }
     if !records.is_empty() {
         operator.say(&format!("\nAdd these records at your DNS provider:\n{}", records.trim_end()));

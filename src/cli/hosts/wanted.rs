@@ -16,6 +16,7 @@ use super::inventory::{API_PORT, DNS_PORT, Inventory, Network, PEER_PORT};
 use super::probe::{Transport, on_all_addresses};
 use super::steps::{HostFile, Readers, Service};
 use super::wireguard;
+use crate::certificate::authority_dir::unwritten;
 use crate::client::reach;
 use crate::exit::Failure;
 use crate::setup::config_check;
@@ -37,6 +38,7 @@ pub(super) struct Wanted {
     /// The application's units, which its agent starts.
     pub(super) units: Vec<String>,
     pub(super) copies_files: bool,
+    pub(super) has_database: bool,
 }
 
 /// Where a service will listen.
@@ -81,6 +83,16 @@ struct ListenerNeeds {
 
 pub(super) fn birth_token_file(dir: &Path, name: &MemberName) -> PathBuf {
     dir.join(name.as_str()).join("data").join(BIRTH_TOKEN_FILE)
+}
+
+/// Keeps any further host from starting under the id of this one's controller.
+pub(super) fn forget_birth_token(dir: &Path, name: &MemberName) -> Result<(), Failure> {
+    let token = birth_token_file(dir, name);
+    if !token.exists() {
+        return Ok(());
+    }
+    let removed = fs::remove_file(&token).and_then(|()| biplane_files::sync_parent(&token));
+    removed.map_err(|error| unwritten(&token, &error))
 }
 
 /// Returns the text of the cluster file, if it is valid.
@@ -146,6 +158,7 @@ impl Wanted {
             ports,
             units: agent.groups.into_values().flat_map(|it| it.units).collect(),
             copies_files: agent.databases.values().any(|it| it.engine == "files"),
+            has_database: agent.databases.values().any(|it| it.engine != "files"),
         })
     }
 

@@ -61,5 +61,8 @@ pub(crate) fn run(args: &ReadyArgs, context: &Context) -> Result<Exit, Failure> 
     if let Some(refused) = refused {
         return Err(refused);
     }
+    if group.is_none() && args.filter.team.is_none() && !args.stale {
+        crate::hosts::ready::check(context)?;
+    }
     Ok(if groups.iter().all(|it| it.ready) { Exit::Done } else { Exit::Failed })
 }

@@ -63,9 +63,11 @@ impl Status {
     }
 
     /// Behind a volume that can make no copy, the database would lag, and so end the guarantee that a failover needs.
-    fn holds_commits(&self) -> bool {
-        let is_broken = self.unwritable.is_some() && self.fails_to_copy();
-        self.is_synchronous() && self.route().is_some() && !is_broken
+    pub(super) fn holds_commits(&self) -> bool {
+        let is_broken = self.unwritable.is_some() && (self.fails_to_copy() || !self.is_attached);
+        // A new process has yet to find its volume.
+        let will_copy = !self.is_attached || self.route().is_some();
+        self.is_synchronous() && will_copy && !is_broken
     }
 
     /// Returns `None` while the response must wait.

@@ -61,7 +61,7 @@ use tokio::sync::watch;
 use tokio::time::Instant;
 
 use crate::engine::{Engine, EngineError, Finding, Severity, Topology};
-pub use order::keep_order;
+pub use order::Order;
 pub use requests::ask;
 pub use settings::{CopiedPath, FilesSettings, OwnersBy, is_of_the_host};
 use state::{Attachment, Status, Writes};

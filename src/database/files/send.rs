@@ -138,7 +138,7 @@ impl Status {
         self.writes != Writes::Open || self.entry.as_ref().is_some_and(|it| it.is_awaited)
     }
 
-    fn owes_last_copy(&self) -> bool {
+    pub(super) fn owes_last_copy(&self) -> bool {
         let Writes::Closed(last) = self.writes else { return false };
         self.route().is_some_and(|route| {
             self.sending

@@ -5,7 +5,9 @@ use std::io;
 use std::sync::Arc;
 use std::time::Duration;
 
-use biplane_model::{Concern, ConcernKind, DatabaseRole, DatabaseState, FilesAnswer, Fork};
+use biplane_model::{
+    Concern, ConcernKind, DatabaseRole, DatabaseState, FilesAnswer, Fork, ServiceName,
+};
 use tokio::time::{Instant, timeout};
 
 use super::confirm::Confirmations;
@@ -45,14 +47,13 @@ pub(super) enum Attachment {
 }
 
 /// The task that has found some concerns, and will withdraw them.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub(super) enum Topic {
     Listener,
     Upkeep,
     Room,
     Reach,
-    /// For the database at this place among the group's stores.
-    Order(usize),
+    Order(ServiceName),
 }
 
 #[derive(Debug, Default)]

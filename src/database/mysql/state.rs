@@ -223,11 +223,12 @@ impl Mysql {
     }
 }
 
-/// Other programs may read the binary log too, but the standby logs in as the agent does.
+/// Other programs may read the binary log too, but only the standby offers to acknowledge transactions.
 async fn ports_of_standby(session: &mut Session) -> Result<Option<Ports>, Failure> {
     let query = "SELECT @@port AS server, SUBSTRING_INDEX(HOST, ':', -1) AS client \
-        FROM information_schema.PROCESSLIST WHERE COMMAND LIKE 'Binlog Dump%' \
-        ORDER BY USER = SUBSTRING_INDEX(USER(), '@', 1) DESC, ID DESC LIMIT 1";
+        FROM information_schema.PROCESSLIST JOIN performance_schema.threads ON PROCESSLIST_ID = ID \
+        JOIN performance_schema.user_variables_by_thread USING (THREAD_ID) \
+        WHERE COMMAND LIKE 'Binlog Dump%' AND VARIABLE_NAME LIKE 'rpl_semi_sync%' ORDER BY ID DESC LIMIT 1";
     let rows = session.rows(query).await?;
     let port = |name| rows.first()?.text(name).parse().ok();
     Ok(port("server").zip(port("client")).map(|(server, client)| Ports { server, client }))

@@ -100,6 +100,11 @@ impl Names {
         Self::by(ConfigSource::Servers(Arc::new(Setup::of_servers(servers.to_vec()))))
     }
 
+    /// Returns the name servers that it asks.
+    pub fn servers(&self) -> Vec<SocketAddr> {
+        self.setup().conf.servers.clone()
+    }
+
     fn by(by: ConfigSource) -> Self {
         let places = Arc::new(Semaphore::new(limits::CONCURRENT_LOOKUPS));
         Self(Arc::new(ResolverState { by, book: Mutex::default(), places }))

@@ -52,6 +52,23 @@ def row_waits_for_its_file(deployment):
     print("ok     a row waits for its file, until the guarantee is withdrawn")
 
 
+def row_waits_for_the_agent(deployment):
+    """The application outlives an agent that is killed, and nothing copies its files meanwhile."""
+    site = prepare(deployment)
+    until("the rule", lambda: deployment.on(site, RULE))
+    with concurrent.futures.ThreadPoolExecutor() as pool:
+        deployment.on(site, "systemctl kill --kill-whom=main --signal=STOP biplane-database-agent")
+        deployment.on(site, f"touch {FILES}/late")
+        commit = pool.submit(sql, deployment, site, "INSERT INTO uploads VALUES ('late')")
+        time.sleep(0.3)
+        deployment.on(site, "systemctl kill --kill-whom=main --signal=KILL biplane-database-agent")
+        commit.result()
+    until("the row", lambda: sql(deployment, OTHER[site], "SELECT name FROM uploads WHERE name = 'late'"))
+    deployment.settle()
+    require(deployment.planes()["app"] == site, "the group has moved")
+    print("ok     the next agent lets the rows pass that have waited")
+
+
 def commit_ms(deployment, site, clients, before=""):
     script = f"{before}\nINSERT INTO uploads VALUES ('bench');"
     output = deployment.on(site, f"pgbench=$(ls /usr/lib/postgresql/*/bin/pgbench); cat > /tmp/script <<'END'\n{script}\nEND\n"
@@ -81,6 +98,7 @@ def measure(deployment):
     """With a time in `max_loss` for the files, commits do not wait for them."""
     measure_once(deployment, "default")
     row_waits_for_its_file(deployment)
+    row_waits_for_the_agent(deployment)
     deployment.shell("""sed -i '/^engine = "files"/a max_loss = "1m"' prod/cluster.toml""")
     deployment.biplane("config apply prod/cluster.toml --yes")
     deployment.settle()

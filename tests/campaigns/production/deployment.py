@@ -104,9 +104,6 @@ class Deployment(Hosts):
             with open(self.dir / f"prod/{name}/gateway.toml", "a") as file:
                 file.write(f'[acme]\ndirectory = "https://{host}:14000/dir"\nca = "/etc/pebble-ca.crt"\n')
 
-    def put(self, site, file, directory):
-        shutil.copy(file, f"/proc/{self.init_of(site)}/root{directory}")
-
     def shell(self, commands, **options):
         """Runs commands on the operator's machine."""
         environment = {"PATH": f"{self.dir}/bin:{os.environ['PATH']}", "HOME": self.dir, "CURL_CA_BUNDLE": self.dir / "web-ca.crt"}
@@ -116,11 +113,7 @@ class Deployment(Hosts):
         """Starts the domain's DNS provider with the records from `init`."""
         provider, delegation = ADDRESS["users"], (self.dir / "prod/delegation.zone").read_text()
         (self.dir / "example.com.zone").write_text(f"$TTL 3600\n@ SOA ns hostmaster 1 3600 600 86400 60\n@ NS ns\nns A {provider}\n{delegation}")
-        (self.dir / "knot.conf").write_text(
-            f"server:\n  listen: {provider}@53\n  rundir: {self.dir}\ndatabase:\n  storage: {self.dir}\n"
-            f"zone:\n  - domain: example.com\n    storage: {self.dir}\n"
-        )
-        self.start("provider", "knotd", "-c", "knot.conf")
+        self.start_provider()
 
     def start_resolver(self, settings=""):
         """Starts the users' resolver with an empty cache."""

@@ -89,6 +89,15 @@ class Hosts(Sites):
         until(f"{site} to boot", lambda: self.on(site, "systemctl start basic.target") is not None)
         self.on(site, "systemctl start --no-block multi-user.target")
 
+    def start_provider(self):
+        """Serves `example.com.zone` among the users."""
+        provider = ADDRESS["users"]
+        (self.dir / "knot.conf").write_text(
+            f"server:\n  listen: {provider}@53\n  rundir: {self.dir}\ndatabase:\n  storage: {self.dir}\n"
+            f"zone:\n  - domain: example.com\n    storage: {self.dir}\n"
+        )
+        self.start("provider", "knotd", "-c", "knot.conf")
+
     def init_of(self, site):
         """Returns the id of the host's systemd."""
         parent = self.started[site].pid
@@ -103,6 +112,9 @@ class Hosts(Sites):
         enter = ["nsenter", "-t", self.init_of(site), *"-m -n -p -i -u -C -r -w".split()]
         environment = ["env", "-i", "HOME=/root", "PATH=/usr/local/bin:/usr/bin:/usr/sbin"]
         return run(*enter, *environment, "bash", "-ec", f"cd; {commands}", stdin=subprocess.DEVNULL, **options)
+
+    def put(self, site, file, directory):
+        run("cp", "-rL", file, f"/proc/{self.init_of(site)}/root{directory}")
 
     def switch_off(self, site):
         """The cut comes first, so that no peer sees a connection close."""

@@ -12,9 +12,10 @@ from pathlib import Path
 
 from pyharness import namespaces, sites
 from pyharness.processes import inside
-from pyharness.steps import binary_or_build, exit_unless_installed, require, run, run_script, until
+from pyharness.steps import ROOT, binary_or_build, exit_unless_installed, require, run, run_script, until
 from ssh_lab import NAME, PAGER_PORT, SITES, Lab, Users
 
+RELEASED = "18fb335a"
 FIRST = ["east", "west", "third"]
 SETUP = (
     f"biplane setup prod a=root@{SITES['east']} b=second c=root@{SITES['third']} --notify http://{SITES['users']}:{PAGER_PORT}/hooks/key-of-pager"
@@ -59,6 +60,10 @@ def set_up(lab: Lab, operate: Run) -> None:
     require(f"ns2.gslb.example.com. A {SITES['west']}" in told, f"the records are missing: {told}")
     require(any(it.startswith("/hooks/key-of-pager ") for it in lab.pages), "the receiver has had no test")
     require("key-of-pager" not in lab.shell("biplane config show"), "the API shows the receiver's key")
+    lab.publish(f"www A {SITES['east']}\n")
+    lacking = " ".join(lab.shell("biplane ready", code=1).split())
+    require(f"add {NAME}. CNAME" in lacking and f"add ns3.gslb.example.com. A {SITES['third']}" in lacking, f"`ready` does not name the records: {lacking}")
+    lab.delegate()
     lab.await_ready()
     require(lab.shell("biplane apply") == f"the hosts match {lab.dir}/prod\n", "something differs after the setup")
     for site in FIRST:
@@ -101,6 +106,12 @@ def change(lab: Lab, users: Users, operate: Run) -> None:
     require("7s" in lab.shell("biplane config show"), "the cluster file is not active")
     require(all("x-new: yes" in users.visit("", "-i", turn=it).stdout for it in (0, 1)), "a gateway has its old settings")
     users.judge("apply")
+    lab.shell("cp prod/cluster.toml paged.toml; sed -i '/^.notify.pager/,$d' prod/cluster.toml")
+    refused = " ".join(lab.shell(f"biplane host replace a root@{SITES['spare']}", code=1).split())
+    require("is not the active cluster file" in refused, f"a replacement would activate an edit: {refused}")
+    lab.shell("biplane config apply prod/cluster.toml --yes")
+    require("no receiver" in lab.shell("biplane ready", code=1), "`ready` passes without a receiver")
+    lab.shell("mv paged.toml prod/cluster.toml; biplane config apply prod/cluster.toml --yes")
 
 
 def upgrade(lab: Lab, users: Users, operate: Run) -> None:
@@ -128,6 +139,8 @@ def replace_leaving(lab: Lab, users: Users, operate: Run) -> None:
     require(f"ns1.gslb.example.com. A {SITES['spare']}" in told, f"the record is missing: {told}")
     require(SITES["east"] not in lab.shell("biplane config show"), "the cluster still has the old address")
     require(lab.open_ports("east") == {22}, "the old host still serves")
+    require(f"remove ns1.gslb.example.com. A {SITES['east']}" in lab.shell("biplane ready", code=1), "`ready` passes with the old record")
+    lab.delegate()
     lab.await_ready()
     lab.shell("biplane switch app --to east")
     lab.on("spare", "systemctl is-active notes")
@@ -144,6 +157,7 @@ def replace_lost(lab: Lab, users: Users, operate: Run) -> None:
         lab.stop("east")
         lab.install_system("east")
     operate(f"biplane host replace a root@{SITES['east']}")
+    lab.delegate()
     lab.await_ready()
     lab.heal()
     run("ip", "-n", "spare", "link", "delete", "biplane", code=None)
@@ -166,10 +180,65 @@ def reboot(lab: Lab, users: Users) -> None:
     users.judge("a reboot of the active host")
 
 
-def prove(lab: Lab, parts: list[str]) -> None:
+def set_up_by_hand(lab: Lab, old: Path) -> None:
+    """Follows the production guide of 0.4.0, with a package of that program, its units and its scripts."""
+    controllers = ",".join(f"{name}={SITES[site]}" for name, site in zip("abc", FIRST))
+    lab.shell(
+        f"""mkdir -p old/DEBIAN old/usr/bin old/usr/lib/systemd/system; strip -o old/usr/bin/biplane {old}
+        git -C {ROOT} archive {RELEASED} config | tar x; cp config/biplane-*.s* old/usr/lib/systemd/system; cp config/package/debian/p* old/DEBIAN
+        printf '%s\\n' 'Package: biplane' 'Version: 0.4.0-1' 'Architecture: all' 'Maintainer: lab <root@localhost>' 'Description: old' > old/DEBIAN/control
+        chmod -R 755 old; dpkg-deb --root-owner-group -Znone --build old biplane_0.deb
+        old/usr/bin/biplane init prod --public-site {NAME} --controllers {controllers} --port 3000 --units notes --files '/srv/my notes' --no-database"""
+    )
+    for name, site in zip("abc", FIRST):
+        for file in lab.dir / "biplane_0.deb", lab.dir / "prod/cluster.toml", *lab.dir.glob("site.*"), *(lab.dir / "prod" / name).iterdir():
+            lab.put(site, file, "/root")
+        lab.on(
+            site,
+            """apt-get install -y ./biplane_0.deb
+            install -m 640 -g biplane cluster.toml controller.toml ca.crt member.crt member.key tokens /etc/biplane/
+            mv -T data /var/lib/biplane && chown -R biplane:biplane /var/lib/biplane; systemctl enable --now --no-block biplane-node""",
+        )
+    for site in FIRST[:2]:
+        lab.on(
+            site,
+            """install -m 600 agent.toml agent.token files.key /etc/biplane/
+            install -m 640 -g biplane gateway.toml gateway.token site.crt site.key /etc/biplane/
+            systemctl enable --now biplane-database-agent biplane-gateway""",
+        )
+    until("readiness", lambda: lab.shell("old/usr/bin/biplane --dir prod ready"), every=1)
+
+
+def take_over(lab: Lab, old: Path, operate: Run) -> None:
+    set_up_by_hand(lab, old)
+    users = Users(lab)
+    lab.on("west", "echo '# mine' >> /etc/biplane/gateway.toml")
+    a, c = (f"root@{SITES[it]}" for it in ("east", "third"))
+    require("has not run controller a" in lab.shell(f"biplane setup prod a={c} b=second c={a}", code=1), "hosts were mixed up")
+    lab.shell(f"biplane setup prod a={a} b=second c={c}")
+    require("site.crt is missing" in " ".join(lab.shell("biplane apply", code=1).split()), "the certificate was not asked for")
+    lab.shell("cp site.crt site.key prod/a; cp site.crt site.key prod/b")
+    require("/etc/biplane/gateway.toml was edited on b" in lab.shell("biplane apply", code=1), "the edit was not named")
+    lab.shell("echo '# mine' >> prod/b/gateway.toml")
+    operate("biplane apply")
+    for site in FIRST:
+        units = "biplane-controller" + " biplane-gateway biplane-database-agent" * (site != "third")
+        lab.on(site, f"for unit in {units}; do cmp /usr/bin/biplane /proc/$(systemctl show -P MainPID $unit)/exe; done")
+    require(lab.shell("biplane apply") == f"the hosts match {lab.dir}/prod\n", "something differs after the upgrade")
+    users.judge("the upgrade of a cluster of 0.4.0")
+    until("the end of the upgrade", lambda: lab.shell("biplane upgrade finish"), every=2)
+    lab.shell("biplane files move-in app")
+    lab.delegate()
+    reboot(lab, users)
+
+
+def prove(lab: Lab, parts: list[str], old: Path | None) -> None:
     operate = lab.interrupted if "interrupted" in parts else lab.shell
     for site in FIRST:
         lab.install_system(site)
+    if old:
+        take_over(lab, old, operate)
+        return
     if "refusals" in parts:
         refusals(lab)
     set_up(lab, operate)
@@ -189,17 +258,18 @@ def main() -> int:
     parser = argparse.ArgumentParser(prog="tests/campaign hosts")
     parser.add_argument("parts", nargs="*", default=["refusals", "changes", "replacements", "reboot"])
     parser.add_argument("--binary", type=Path)
+    parser.add_argument("--old", type=lambda it: Path(it).resolve())
     options = parser.parse_args()
     require(set(options.parts) <= {"refusals", "changes", "replacements", "reboot", "interrupted"}, "see tests/campaign --help")
-    programs = ["/lib/systemd/systemd", "sshd", "sudo", "wg-quick", "wireguard-go", "tcpdump", "btrfs", "dig", "curl", "openssl"]
+    programs = ["/lib/systemd/systemd", "sshd", "sudo", "wg-quick", "wireguard-go", "tcpdump", "btrfs", "dig", "knotd", "curl", "openssl"]
     exit_unless_installed(programs + sites.TOOLS, root=True)
     binary = binary_or_build(options.binary, "release")
     if not os.environ.get(namespaces.INSIDE):
-        return subprocess.call(namespaces.isolated(*options.parts, "--binary", binary))
+        return subprocess.call(namespaces.isolated(*options.parts, "--binary", binary, *(["--old", options.old] if options.old else [])))
     directory = namespaces.directory_in_memory("hosts")
     with Lab(directory, binary) as lab:
         try:
-            prove(lab, options.parts)
+            prove(lab, options.parts, options.old)
         except BaseException:
             lab.save_logs()
             print(f"kept: {directory}")

@@ -4,6 +4,7 @@ import http.server
 import itertools
 import os
 import shutil
+import signal
 import socket
 import subprocess
 import threading
@@ -53,6 +54,21 @@ class Lab(Hosts):
 
         server = http.server.ThreadingHTTPServer((SITES["users"], PAGER_PORT), Pager)
         threading.Thread(target=server.serve_forever, daemon=True).start()
+
+    def publish(self, records: str) -> None:
+        """Gives the domain these records at its provider, whose server is also this machine's resolver."""
+        provider = SITES["users"]
+        (self.dir / "example.com.zone").write_text(f"$TTL 3600\n@ SOA ns hostmaster 1 3600 600 86400 60\n@ NS ns\nns A {provider}\n{records}")
+        if "provider" in self.started:
+            self.stop("provider", signal.SIGTERM)
+        else:
+            (self.dir / "resolv.conf").write_text(f"nameserver {provider}\n")
+            run("mount", "--bind", self.dir / "resolv.conf", "/etc/resolv.conf")
+        self.start_provider()
+        until("the provider", lambda: run("dig", "+short", "+tries=1", "+time=1", "ns.example.com"))
+
+    def delegate(self) -> None:
+        self.publish((self.dir / "prod/delegation.zone").read_text())
 
     def install_system(self, site: str) -> None:
         """Gives a site an empty host, also in the place of an earlier one."""

@@ -14,7 +14,9 @@ use crate::hosts::steps::{Need, Service};
 const TAKEOVER_WITHIN: Duration = Duration::from_secs(30);
 
 pub(super) fn need(record: &Record, service: Service) -> Option<Need> {
-    if !succeeds(&["systemctl", "--quiet", "is-active", service.unit()]) {
+    // The package of 0.4.0 has the controller's unit only under its other name.
+    let unit = if service == Service::Controller { "biplane-node.service" } else { service.unit() };
+    if !succeeds(&["systemctl", "--quiet", "is-active", unit]) {
         return Some(Need::Start);
     }
     let program =

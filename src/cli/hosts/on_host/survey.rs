@@ -21,7 +21,7 @@ pub(super) fn take(questions: &Questions) -> io::Result<Survey> {
         Path::new("/sys/module").join(name).exists() || succeeds(&["modprobe", "--dry-run", name])
     };
     let has_wireguard = has_module("wireguard");
-    let mut packages = vec!["wireguard-tools", "btrfs-progs", "ca-certificates"];
+    let mut packages = vec!["wireguard-tools", "btrfs-progs", "iptables", "ca-certificates"];
     // `wg-quick` falls back to this, as in a container.
     packages.extend((!has_wireguard).then_some("wireguard-go"));
     let is_unknown = |unit: &&String| !succeeds(&["systemctl", "cat", "--", unit]);

@@ -136,6 +136,13 @@ pub(super) struct Packet {
 }
 
 impl Packet {
+    fn of(message: &DefaultMessage) -> io::Result<Self> {
+        // Linux does not pad the last attribute.
+        let mut bytes = message.payload().to_vec();
+        bytes.resize(bytes.len().next_multiple_of(4), 0);
+        Self::read(&bytes).ok_or_else(unreadable)
+    }
+
     fn read(message: &[u8]) -> Option<Self> {
         let find = |kind| attribute(message, QUEUE_HEADER_BYTES, kind);
         let start = find(PAYLOAD)?;
@@ -161,22 +168,24 @@ pub(super) struct Queue {
 }
 
 impl Queue {
-    pub(super) async fn bind(number: u16) -> io::Result<Self> {
-        let queue = Self { netlink: Netlink::open(NETFILTER)?, number };
+    pub(super) fn open(number: u16) -> io::Result<Self> {
+        Ok(Self { netlink: Netlink::open(NETFILTER)?, number })
+    }
+
+    /// Returns the packets that have arrived before Linux's answer.
+    pub(super) async fn bind(&self) -> io::Result<Vec<Packet>> {
         // With this flag, Linux does not cut large packets up first.
         let whole = libc::NFQA_CFG_F_GSO.to_be_bytes().to_vec();
-        let message = queue.message(&[
+        let message = self.message(&[
             DefaultNla::new(COMMAND, vec![libc::NFQNL_CFG_CMD_BIND as u8, 0, 0, 0]),
             DefaultNla::new(PARAMETERS, vec![0, 0, 0, COPIED_BYTES, libc::NFQNL_COPY_PACKET as u8]),
             DefaultNla::new(MASK, whole.clone()),
             DefaultNla::new(FLAGS, whole),
         ])?;
-        if let Err(error) = queue.netlink.ask(CONFIGURE, NLM_F_ACK, message).await {
-            return Err(io::Error::other(format!(
-                "cannot use the firewall's queue {number}: {error}"
-            )));
-        }
-        Ok(queue)
+        let early = self.netlink.ask(CONFIGURE, NLM_F_ACK, message).await.map_err(|error| {
+            io::Error::other(format!("cannot use the firewall's queue {}: {error}", self.number))
+        })?;
+        early.iter().map(Packet::of).collect()
     }
 
     fn message(&self, attributes: &[DefaultNla]) -> io::Result<Vec<u8>> {
@@ -194,10 +203,7 @@ impl Queue {
         let mut packets = Vec::new();
         for payload in received {
             let NetlinkPayload::InnerMessage(message) = payload else { continue };
-            // Linux does not pad the last attribute.
-            let mut bytes = message.payload().to_vec();
-            bytes.resize(bytes.len().next_multiple_of(4), 0);
-            packets.push(Packet::read(&bytes).ok_or_else(unreadable)?);
+            packets.push(Packet::of(&message)?);
         }
         Ok(packets)
     }
@@ -210,7 +216,6 @@ impl Queue {
 
 /// A TCP connection of another process.
 pub(super) struct Connection {
-    pub(super) ports: Ports,
     pub(super) peer: IpAddr,
     /// The request that names exactly this one.
     request: Vec<u8>,
@@ -229,19 +234,19 @@ impl Connection {
         id[..4].copy_from_slice(&[ports.server.to_be_bytes(), ports.client.to_be_bytes()].concat());
         for family in [libc::AF_INET as u8, libc::AF_INET6 as u8] {
             let found = netlink.ask(DESCRIBE, NLM_F_DUMP, request(family, id)).await?;
-            all.extend(found.iter().filter_map(|it| Self::read(ports, it.payload())));
+            all.extend(found.iter().filter_map(|it| Self::read(it.payload())));
         }
         let found = all.into_iter().max_by_key(|it| Some(it.peer) == likely);
         found.ok_or_else(|| io::Error::other("the standby's connection is not on this host"))
     }
 
-    fn read(ports: Ports, description: &[u8]) -> Option<Self> {
+    fn read(description: &[u8]) -> Option<Self> {
         let family = *description.first()?;
         let peer = match family.into() {
             libc::AF_INET => Ipv4Addr::from_octets(field(description, PEER_AT)?).into(),
             _ => Ipv6Addr::from_octets(field(description, PEER_AT)?).to_canonical(),
         };
-        Some(Self { ports, peer, request: request(family, field(description, ID_AT)?) })
+        Some(Self { peer, request: request(family, field(description, ID_AT)?) })
     }
 
     /// Returns the number of bytes that the process has written, and TCP has not sent. Fails if the connection has ended.

@@ -5,7 +5,7 @@ use std::path::{Path, PathBuf};
 use std::sync::{Arc, Mutex};
 
 use async_trait::async_trait;
-use biplane_database::files::{Application, Files, StoreEntry, keep_order};
+use biplane_database::files::{Application, Files, Order, StoreEntry};
 use biplane_database::{Engine, EngineContext, EngineError, EngineSettings, Finding, Topology};
 use biplane_kernel::lease::{FilesReply, HookKind, LeaseEntry, Rejoin, StoreReport, StoreReports};
 use biplane_model::{
@@ -135,8 +135,11 @@ impl Stores {
     pub(super) async fn copy_files(&self, application: &Arc<dyn Application>) {
         let files = Vec::from_iter(self.files().map(|(_, it)| Arc::clone(it)));
         let copies = files.iter().map(|it| Arc::clone(it).run(Arc::clone(application)));
-        let orders = (self.members.iter().enumerate())
-            .filter_map(|(place, it)| Some(keep_order(&files, place, it.engine.replication()?)));
+        let orders = self.members.iter().enumerate().filter_map(|(place, member)| {
+            let (name, replication) = (&member.name, member.engine.replication()?);
+            let max_loss = move || Some(self.topology_of(place)?.max_loss);
+            Some(Order { files: &files, name, replication, max_loss }.keep())
+        });
         tokio::join!(join_all(copies), join_all(orders));
     }
 
