@@ -487,6 +487,10 @@ impl RunningAgent {
             self.watchdog.release();
         }
         for (group, record) in handed_over {
+            if record.stopped_by() == Moment::NEVER {
+                tracing::info!(%group, "the service keeps running: its lease has no end");
+                continue;
+            }
             let left = record.stop_at().since(Clock.now());
             tracing::info!(%group, ?left, "the service keeps running: the guard stops it unless an agent takes over in time");
         }
@@ -501,10 +505,20 @@ impl RunningAgent {
             && GuardKeeper::children_die().is_none()
             && self.held.groups.values().all(|it| it.lease.check_stored().is_ok())
             && guard::runs(&self.settings.data_dir);
-        match () {
-            () if !hands_over => AgentInput::Leave,
-            () if is_interrupted || hand_over::is_stopped_for_good().await => AgentInput::HandOver,
-            () => AgentInput::Restart,
+        if !hands_over {
+            return AgentInput::Leave;
+        }
+        if !is_interrupted && !hand_over::is_stopped_for_good().await {
+            return AgentInput::Restart;
+        }
+        // Without a guarantee, a primary's lease has no end, so the guard would never stop it.
+        let runs_alone = |(group, record): &(&GroupName, LeaseRecord)| {
+            self.held.databases.contains_key(*group) && record.stopped_by() == Moment::NEVER
+        };
+        if self.lease_records().iter().any(runs_alone) {
+            AgentInput::Leave
+        } else {
+            AgentInput::HandOver
         }
     }
 

@@ -33,11 +33,14 @@ pub struct ApplyArgs {
     /// Confirm removals and doubtful changes in the cluster file in advance
     #[arg(long, short)]
     yes: bool,
+    /// The caller has compared the cluster file with the active one, whoever has applied that.
+    #[arg(skip)]
+    has_compared: bool,
 }
 
 impl ApplyArgs {
     pub(super) fn confirmed() -> Self {
-        Self { yes: true, ..Self::default() }
+        Self { yes: true, has_compared: true, ..Self::default() }
     }
 }
 
@@ -92,7 +95,9 @@ impl<'a> Change<'a> {
         if change.has_quorum() {
             let active = operator.until("the controllers", || active_configuration(operator))?;
             change.is_cluster_file_active = active.text == cluster_text(&operator.dir)?;
-            edits.extend(active.stranger.filter(|_| !change.is_cluster_file_active));
+            edits.extend(
+                active.stranger.filter(|_| !change.is_cluster_file_active && !args.has_compared),
+            );
         }
         for (place, lines) in change.differences() {
             operator.say(&format!("{place}:\n  {}", lines.join("\n  ")));

@@ -41,7 +41,7 @@ pub struct SwitchArgs {
     #[arg(long)]
     forced: bool,
     /// With `--forced`, for an exclusive group whose target is behind: accept the loss of up to this much recent data (12s,
-    /// 2m, any)
+    /// 2m, any). Rows may then name files that are missing or incomplete
     #[arg(long, value_name = "TIME", requires = "forced")]
     accept_loss: Option<AcceptedLoss>,
     /// With `--forced`, for a database without a guarantee: confirm that the old primary's host is off. If it is only cut

@@ -209,6 +209,17 @@ def deploy(deployment, users):
     print("ok     a new version is deployed as the manual says")
 
 
+def stop_without_guarantee(deployment):
+    """Such a primary needs no lease, so no guard would stop it."""
+    site = deployment.planes()["app"]
+    deployment.on(OTHER[site], "systemctl stop biplane-database-agent")
+    until("the guarantee to end", lambda: not losses.has_guarantee(deployment))
+    time.sleep(2)
+    deployment.on(site, "systemctl stop biplane-database-agent")
+    until("the application to stop", lambda: not deployment.on(site, "pgrep -x 'gitea|postgres'", code=None), seconds=30)
+    print("ok     a stop of the agent also stops a primary without a guarantee")
+
+
 def prove(deployment, name, moves, words):
     application, is_quick = APPLICATIONS[name], words == ["quick"]
     if words == ["hooks"]:
@@ -236,4 +247,5 @@ def prove(deployment, name, moves, words):
             deploy(deployment, users)
         journey(deployment)
         out_and_in(deployment, users)
+        stop_without_guarantee(deployment)
     return True

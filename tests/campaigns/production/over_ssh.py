@@ -199,6 +199,7 @@ def set_up_by_hand(lab: Lab, old: Path) -> None:
             install -m 640 -g biplane cluster.toml controller.toml ca.crt member.crt member.key tokens /etc/biplane/
             mv -T data /var/lib/biplane && chown -R biplane:biplane /var/lib/biplane; systemctl enable --now --no-block biplane-node""",
         )
+    lab.on("third", "install -m 644 alertmanager.yml /etc/prometheus/ && systemctl restart prometheus-alertmanager")
     for site in FIRST[:2]:
         lab.on(
             site,
