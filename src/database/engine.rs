@@ -88,7 +88,7 @@ impl Ports {
     }
 }
 
-/// What each reading of a primary's state finds out about that connection.
+/// The ports of the standby's connection, as of the last reading of the primary's state.
 #[derive(Debug, Default)]
 pub(crate) struct Replication(watch::Sender<Option<Ports>>);
 

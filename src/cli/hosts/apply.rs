@@ -33,7 +33,7 @@ pub struct ApplyArgs {
     /// Confirm removals and doubtful changes in the cluster file in advance
     #[arg(long, short)]
     yes: bool,
-    /// The caller has compared the cluster file with the active one, whoever has applied that.
+    /// The caller has checked that activating the cluster file discards no edit.
     #[arg(skip)]
     has_compared: bool,
 }

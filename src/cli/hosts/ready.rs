@@ -1,4 +1,4 @@
-//! What `biplane ready` checks beside the groups, in the directory of a cluster whose hosts `apply` looks after.
+//! Checks the receiver and the DNS records for `biplane ready`, if the directory has `hosts.toml`.
 
 use std::fmt::Write as _;
 use std::io::{self, ErrorKind};
